@@ -21,7 +21,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import SECTIONS
 from pyredis_cluster.execution.command import Command
-from pyredis_cluster.version import RELEASES
+from pyredis_cluster.version import NEWEST
 
 DOCS = Path(__file__).parent
 _MADE = "<!-- Made by `python -m docs.tables`; change the declarations instead. -->"
@@ -102,7 +102,7 @@ def facts() -> list[Fact]:
 
 def supported() -> set[str]:
     """The names of all commands and subcommands that a server or a sentinel of any version has."""
-    return {name for table in (commands_for(max(RELEASES)), SENTINEL_COMMANDS) for name in _names(table)}
+    return {name for table in (*map(commands_for, NEWEST), SENTINEL_COMMANDS) for name in _names(table)}
 
 
 def _names(commands: Mapping[bytes, Command]) -> Iterator[str]:

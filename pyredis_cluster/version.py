@@ -1,12 +1,20 @@
-"""The version of this package, and the versions of Redis that it can emulate.
+"""The version of this package, and the versions of Redis and Valkey that it can emulate.
 
-A server is Redis `REDIS_VERSION` unless the directive `redis-version` says otherwise. What differs in other
-versions is declared beside each command; `execution/personality.py` makes their command tables.
+A server is Redis `REDIS_VERSION` unless the directive `redis-version` or `valkey-version` says otherwise.
+Valkey was forked from Redis 7.2, so the versions form a tree:
+
+    6.2 - 7.0 - 7.2 - 7.4 - 8.0 - 8.2 - 8.4 - 8.6
+                 |
+                 valkey-8.0 - valkey-8.1 - valkey-9.0 - valkey-9.1
+
+A feature names the releases that brought it in a text called `since`: `8.2.0`, `valkey-9.0.0`, or for both
+branches `7.4.0,valkey-8.0.0`. `has` tells whether a version has the feature.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import lru_cache
 from types import MappingProxyType
 
 __version__ = "0.1.0"
@@ -14,26 +22,78 @@ __version__ = "0.1.0"
 REDIS_VERSION = "7.2.5"
 """The default for `redis_version`: commands, replies and texts are those of this release."""
 
-Version = tuple[int, int]
-"""Major and minor number of a Redis version. Patch releases do not change what clients see."""
+Version = tuple[int, ...]
+"""Major and minor number of a Redis version. Those of Valkey follow the fork's: Valkey 9.1 is (7, 2, 9, 1).
+
+So every version can be compared with one of Redis by `<` and `>=`. To compare with one of Valkey, use `has`.
+"""
+
+_FORK = (7, 2)
+_VALKEY = "valkey-"
 
 
 def version(text: str) -> Version:
-    """The major and minor number in a text such as `7.0` or `7.0.15`. Raises ValueError for other texts."""
-    major, minor = text.split(".")[:2]
-    return int(major), int(minor)
+    """The version in a text such as `7.0`, `7.0.15` or `valkey-9.1`. Raises ValueError for other texts."""
+    major, minor = text.removeprefix(_VALKEY).split(".")[:2]
+    numbers = int(major), int(minor)
+    return _FORK + numbers if text.startswith(_VALKEY) else numbers
+
+
+def is_valkey(of: Version) -> bool:
+    """Whether `of` is a version of Valkey."""
+    return len(of) > len(_FORK)
+
+
+def name_of(of: Version) -> str:
+    """The name of a version, such as `7.0` or `valkey-9.1`."""
+    return f"{_VALKEY if is_valkey(of) else ''}{of[-2]}.{of[-1]}"
+
+
+@lru_cache(maxsize=4096)
+def first_release(of: Version, since: str) -> str:
+    """The number of the release in `since` from which version `of` has a feature; empty if it lacks it.
+
+    For Valkey 9.1 and `7.4.0,valkey-8.0.0`, that is `8.0.0`.
+    """
+    for release in since.split(","):
+        first = version(release)
+        if first <= of and (is_valkey(of) or not is_valkey(first)):
+            return release.removeprefix(_VALKEY)
+    return ""
+
+
+def has(of: Version, since: str) -> bool:
+    """Whether version `of` has a feature that the releases in `since` brought."""
+    return bool(first_release(of, since))
 
 
 DEFAULT = version(REDIS_VERSION)
-"""The version that a server emulates without the directive `redis-version`."""
+"""The version that a server emulates if no directive names one."""
 
 RELEASES: Mapping[Version, str] = MappingProxyType(
-    {(6, 2): "6.2.14", (7, 0): "7.0.15", DEFAULT: REDIS_VERSION, (7, 4): "7.4.1"}
+    {
+        version(release): release.removeprefix(_VALKEY)
+        for release in (
+            *("6.2.14", "7.0.15", REDIS_VERSION, "7.4.7", "8.0.2", "8.2.3", "8.4.0", "8.6.2"),
+            *("valkey-8.0.1", "valkey-8.1.8", "valkey-9.0.3", "valkey-9.1.2"),
+        )
+    }
 )
-"""For each version that can be emulated, oldest first, the full release number that the server reports."""
+"""For each version that can be emulated, the full release number that the server reports."""
 
-NAMES = tuple(f"{major}.{minor}" for major, minor in RELEASES)
-"""The versions that can be emulated, as values of the directive `redis-version`."""
+NEWEST = (max(RELEASES), max(filter(is_valkey, RELEASES)))
+"""The newest versions of Redis and of Valkey. Between them, they have all commands."""
 
-DEFAULT_NAME = ".".join(map(str, DEFAULT))
+NAMES = tuple(name_of(each) for each in RELEASES if not is_valkey(each))
+"""The values of the directive `redis-version`."""
+
+VALKEY_NAMES = tuple(name_of(each).removeprefix(_VALKEY) for each in RELEASES if is_valkey(each))
+"""The values of the directive `valkey-version`."""
+
+DEFAULT_NAME = name_of(DEFAULT)
 """The default of the directive `redis-version`."""
+
+
+def directive_for(name: str) -> tuple[str, str]:
+    """The directive and its value that select the version with this name, such as `8.6` or `valkey-9.1`."""
+    return "valkey-version" if name.startswith(_VALKEY) else "redis-version", name.removeprefix(_VALKEY)

@@ -24,7 +24,7 @@ from pyredis_cluster.cli.up_options import (
     directives_of,
 )
 from pyredis_cluster.cli.up_shape import Shape, UpError, as_before, remembered
-from pyredis_cluster.version import DEFAULT_NAME, NAMES
+from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
@@ -112,6 +112,7 @@ def program() -> None:
     type=click.Choice(NAMES),
     help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
 )
+@click.option("--valkey-version", type=click.Choice(VALKEY_NAMES), help="Emulate this version of Valkey.")
 @click.option(
     "--tls",
     is_flag=True,
@@ -131,6 +132,7 @@ def up(
     directory: str | None,
     config_file: str | None,
     redis_version: str | None,
+    valkey_version: str | None,
     tls: bool,
     processes: bool,
     is_json: bool,
@@ -152,11 +154,14 @@ def up(
         raise click.UsageError(
             "--announce cannot be used with --sentinels: clients are told the addresses of --bind."
         )
+    if redis_version and valkey_version:
+        raise click.UsageError("--redis-version cannot be used with --valkey-version.")
     if replicas is None:
         replicas = _REPLICAS_OF_A_GROUP if sentinels else _REPLICAS_OF_A_CLUSTER
     shape = Shape(1 if sentinels else primaries, replicas, sentinels or 0, port)
     try:
         words = [*context.args, *(["--redis-version", redis_version] if redis_version else [])]
+        words += ["--valkey-version", valkey_version] if valkey_version else []
         directives = directives_of(words)
     except UpError as error:
         raise click.UsageError(str(error)) from None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import BLOCKING, NOSCRIPT, Category, Group
+from pyredis_cluster.execution.command import NOSCRIPT, Category, Group
 from pyredis_cluster.execution.interfaces.replicas import is_replica
 from pyredis_cluster.execution.timeouts import parse_milliseconds
 from pyredis_cluster.execution.waits import NO_AOF, Wish
@@ -29,7 +29,6 @@ _WAITAOF_ON_REPLICA = CommandError(
 @acknowledgements.command(
     "WAIT",
     arity=3,
-    flags=BLOCKING,
     since="3.0.0",
     syntax="numreplicas:integer timeout:integer",
     summary="Waits until replicas have acknowledged the writes of this connection.",
@@ -52,7 +51,7 @@ def wait(call: Call, argv: list[bytes]) -> Reply:
 @acknowledgements.command(
     "WAITAOF",
     arity=4,
-    flags=BLOCKING,
+    flags=NOSCRIPT,
     since="7.2.0",
     syntax="numlocal:integer numreplicas:integer timeout:integer",
     summary="Waits until the writes of this connection are on disk, here and on replicas.",
@@ -81,9 +80,3 @@ def waitaof(call: Call, argv: list[bytes]) -> Reply:
 
 acknowledgements.before("7.2.0", "WAIT", adds=NOSCRIPT)
 acknowledgements.before("7.0.0", "WAIT", categories=Category.KEYSPACE | Category.SLOW)
-
-
-acknowledgements.before("7.4.0", "WAIT", drops=BLOCKING, categories=Category.SLOW | Category.CONNECTION)
-acknowledgements.before(
-    "7.4.0", "WAITAOF", adds=NOSCRIPT, drops=BLOCKING, categories=Category.SLOW | Category.CONNECTION
-)

@@ -27,7 +27,7 @@ bitmaps = Group("bitmap", Category.BITMAP)
 
 BAD_OFFSET = CommandError("ERR bit offset is not an integer or out of range")
 _BAD_BIT = CommandError("ERR bit is not an integer or out of range")
-_ZERO_OR_ONE = CommandError("ERR The bit argument must be 1 or 0.")
+ZERO_OR_ONE = CommandError("ERR The bit argument must be 1 or 0.")
 _ONE_SOURCE = CommandError("ERR BITOP NOT must be called with a single source key.")
 
 _ZERO = ord("0")
@@ -196,7 +196,7 @@ def bitcount(call: Call, argv: list[bytes]) -> Reply:
         start, end = integer(argv[2]), integer(argv[3])
         if start < 0 and end < 0 and start > end:
             return 0
-        first, last = _bit_range(start, end, length, is_bits=len(argv) == 5 and _is_bits(argv[4]))
+        first, last = _bit_range(start, end, length, is_bits=len(argv) == 5 and counts_bits(argv[4]))
     else:
         raise SYNTAX_ERROR
     if first > last:
@@ -225,7 +225,7 @@ def bitpos(call: Call, argv: list[bytes]) -> Reply:
     """
     bit = integer(argv[2])
     if bit not in (0, 1):
-        raise _ZERO_OR_ONE
+        raise ZERO_OR_ONE
     value = call.db.read(argv[1], String)
     if value is None:
         return -1 if bit else 0
@@ -233,7 +233,7 @@ def bitpos(call: Call, argv: list[bytes]) -> Reply:
         raise SYNTAX_ERROR
     length = 8 * len(value.data)
     start = integer(argv[3]) if len(argv) > 3 else 0
-    is_bits = len(argv) == 6 and _is_bits(argv[5])
+    is_bits = len(argv) == 6 and counts_bits(argv[5])
     end = integer(argv[4]) if len(argv) > 4 else -1
     first, last = _bit_range(start, end, length, is_bits=is_bits)
     if first > last:
@@ -242,45 +242,7 @@ def bitpos(call: Call, argv: list[bytes]) -> Reply:
     return length if found < 0 and not bit and len(argv) < 5 else found
 
 
-def _checked_bitcount(handler: Handler) -> Handler:
-    """Wrap BITCOUNT: an invalid range is an error even if the key does not exist, as in Redis 7.4."""
-
-    def run(call: Call, argv: list[bytes]) -> Reply:
-        if len(argv) not in (2, 4, 5):
-            raise SYNTAX_ERROR
-        for position in argv[2:4]:
-            integer(position)
-        if len(argv) == 5:
-            _is_bits(argv[4])
-        return handler(call, argv)
-
-    return run
-
-
-def _checked_bitpos(handler: Handler) -> Handler:
-    """Wrap BITPOS: an invalid range is an error even if the key does not exist, as in Redis 7.4."""
-
-    def run(call: Call, argv: list[bytes]) -> Reply:
-        if integer(argv[2]) not in (0, 1):
-            raise _ZERO_OR_ONE
-        if len(argv) > 3:
-            integer(argv[3])
-        if len(argv) > 6:
-            raise SYNTAX_ERROR
-        if len(argv) == 6:
-            _is_bits(argv[5])
-        if len(argv) > 4:
-            integer(argv[4])
-        return handler(call, argv)
-
-    return run
-
-
-bitmaps.since("7.4.0", "BITCOUNT", wrap=_checked_bitcount)
-bitmaps.since("7.4.0", "BITPOS", wrap=_checked_bitpos)
-
-
-def _is_bits(unit: bytes) -> bool:
+def counts_bits(unit: bytes) -> bool:
     unit = unit.lower()
     if unit not in (b"bit", b"byte"):
         raise SYNTAX_ERROR

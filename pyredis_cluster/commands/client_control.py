@@ -16,20 +16,17 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, subcomma
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import OK, Reply, Verbatim
 
-_Filter = Callable[[Session], bool]
-_FilterOf = Callable[[Call, bytes, bytes], _Filter]
+ClientFilter = Callable[[Session], bool]
+_FilterOf = Callable[[Call, bytes, bytes], ClientFilter]
 """Makes a filter of CLIENT KILL from its name in upper case and its value. Raises CommandError."""
 
-_FILTERS = (
+KILL_FILTERS = (
     "[ID client-id@2.8.12] | [TYPE <NORMAL | MASTER@3.2.0 | SLAVE | REPLICA@5.0.0 | PUBSUB>]@2.8.12 | "
-    "[USER username] | [ADDR addr~ip:port] | [LADDR laddr~ip:port@6.2.0] | [SKIPME skipme=<YES | NO>] | "
-    "[MAXAGE maxage:integer@7.4.0]"
+    "[USER username] | [ADDR addr~ip:port] | [LADDR laddr~ip:port@6.2.0] | [SKIPME skipme=<YES | NO>]"
 )
 
 _BAD_ID = CommandError("ERR Invalid client ID")
 _ID_NOT_POSITIVE = CommandError("ERR client-id should be greater than 0")
-_BAD_AGE = CommandError("ERR maxage is not an integer or out of range")
-_AGE_NOT_POSITIVE = CommandError("ERR maxage should be greater than 0")
 _NO_SUCH_CLIENT = CommandError("ERR No such client")
 _BAD_UNBLOCK_REASON = CommandError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 _BAD_PAUSE_MODE = CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL")
@@ -78,7 +75,7 @@ def _is_primary(session: Session) -> bool:
     return roles is not None and roles.session is session
 
 
-def _type_filter(name: bytes) -> _Filter:
+def _type_filter(name: bytes) -> ClientFilter:
     """The filter for clients of the type `name`. Raises CommandError if there is no such type."""
     kind = name.lower()
     if kind == b"normal":
@@ -99,7 +96,7 @@ def _type_filter(name: bytes) -> _Filter:
     categories=CONNECTION,
     since="2.4.0",
     complexity="O(N) where N is the number of client connections",
-    syntax=f"filter=<old-format~ip:port@-2.8.12 | new-format=<{_FILTERS}> ...>",
+    syntax=f"filter=<old-format~ip:port@-2.8.12 | new-format=<{KILL_FILTERS}> ...>",
     summary="Closes connections of clients.",
     history=(
         ("2.8.12", "Clients can be chosen by several filters."),
@@ -107,29 +104,20 @@ def _type_filter(name: bytes) -> _Filter:
         ("3.2.0", "`TYPE` knows `master`."),
         ("5.0.0", "`TYPE` knows `replica`, which is `slave` under another name."),
         ("6.2.0", "`LADDR` is a filter."),
-        ("7.4.0", "`MAXAGE` is a filter."),
     ),
 )
 def client_kill(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT KILL <ip:port | <filter value> [<filter value> ...]>
 
     With an address: `OK`, or an error if no client has it. With filters (ID, TYPE, USER, ADDR, LADDR,
-    SKIPME, MAXAGE): the number of clients that matched all of them. A client that disconnects itself still
+    SKIPME): the number of clients that matched all of them. A client that disconnects itself still
     gets the reply.
     """
-    return _kill(call, argv, _filter_or_age)
+    return kill_clients(call, argv, kill_filter)
 
 
-@clients.before("7.4.0", "CLIENT KILL")
-def client_kill_of_7_2(call: Call, argv: list[bytes]) -> Reply:
-    """CLIENT KILL <ip:port | <filter value> [<filter value> ...]>
-
-    Disconnects clients as in Redis 7.4, but does not know the filter MAXAGE.
-    """
-    return _kill(call, argv, _filter)
-
-
-def _kill(call: Call, argv: list[bytes], filter_of: _FilterOf) -> Reply:
+def kill_clients(call: Call, argv: list[bytes], filter_of: _FilterOf) -> Reply:
+    """Run CLIENT KILL with the filters that `filter_of` knows."""
     myself = call.session
     if len(argv) == 3:
         filters, skips_me = [_address_filter(argv[2])], False
@@ -165,16 +153,16 @@ def client_kill_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     for name, value in zip(argv[2::2], argv[3::2], strict=False):
         if name.lower() == b"id" and integer(value) <= 0:
             return 0
-    return client_kill_of_7_2(call, argv)
+    return client_kill(call, argv)
 
 
-def _parse_filters(call: Call, argv: list[bytes], filter_of: _FilterOf) -> tuple[list[_Filter], bool]:
+def _parse_filters(call: Call, argv: list[bytes], filter_of: _FilterOf) -> tuple[list[ClientFilter], bool]:
     """The filters of CLIENT KILL, each made by `filter_of`, and whether to spare the calling client.
 
     If a filter is given more than once, only the last one counts.
     """
     skips_me = True
-    filters: dict[bytes, _Filter] = {}
+    filters: dict[bytes, ClientFilter] = {}
     for index in range(2, len(argv), 2):
         option = argv[index].upper()
         if index + 1 == len(argv):
@@ -189,7 +177,8 @@ def _parse_filters(call: Call, argv: list[bytes], filter_of: _FilterOf) -> tuple
     return list(filters.values()), skips_me
 
 
-def _filter(call: Call, option: bytes, value: bytes) -> _Filter:
+def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
+    """The filter of CLIENT KILL with the name `option`. Raises CommandError for a wrong name or value."""
     if option == b"ID":
         number = integer_between(value, 1, INT64_MAX, _ID_NOT_POSITIVE)
         return lambda session: session.id == number
@@ -207,18 +196,7 @@ def _filter(call: Call, option: bytes, value: bytes) -> _Filter:
     raise SYNTAX_ERROR
 
 
-def _filter_or_age(call: Call, option: bytes, value: bytes) -> _Filter:
-    """A filter of CLIENT KILL in Redis 7.4: MAXAGE, or one that older versions also know."""
-    if option != b"MAXAGE":
-        return _filter(call, option, value)
-    age_s = integer(value, _BAD_AGE)
-    if age_s <= 0:
-        raise _AGE_NOT_POSITIVE
-    now_s = call.now_ms // 1000
-    return lambda session: now_s - session.created_ms // 1000 >= age_s
-
-
-def _address_filter(address: bytes) -> _Filter:
+def _address_filter(address: bytes) -> ClientFilter:
     return lambda session: session.address.encode() == address
 
 

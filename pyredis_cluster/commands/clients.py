@@ -7,7 +7,7 @@ from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.client_line import client_line
 from pyredis_cluster.execution.command import ADMIN, LOADING, NOSCRIPT, STALE, Category, Group
-from pyredis_cluster.execution.help import help_lines, with_help
+from pyredis_cluster.execution.help import help_lines
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply, Verbatim
 
@@ -264,17 +264,6 @@ NO-TOUCH (ON|OFF)
 """
 
 
-_MORE_FILTERS = """
-    * ID <client-id>
-      Kill connections by client id.
-    * MAXAGE <maxage>
-      Kill connections older than the specified age.
-"""
-clients.since(
-    "7.4.0",
-    "CLIENT HELP",
-    wrap=with_help("      Skip killing current connection (default: yes).", _MORE_FILTERS),
-)
 clients.before("7.2.0", "CLIENT SETNAME", tips=())
 clients.before(
     "7.0.0",

@@ -101,17 +101,6 @@ def debug_(call: Call, argv: list[bytes]) -> Reply:
     raise subcommand_syntax(argv)
 
 
-def _with_newer(handler: Handler) -> Handler:
-    """Wrap DEBUG: add the subcommands that are new in Redis 7.4."""
-
-    def run(call: Call, argv: list[bytes]) -> Reply:
-        from pyredis_cluster.commands.debug_newer import run_newer
-
-        return run_newer(call, argv, handler)
-
-    return run
-
-
 def _with_fewer(handler: Handler) -> Handler:
     """Wrap DEBUG: refuse the subcommands that are new in Redis 7.0, with the error text from before."""
 
@@ -123,7 +112,6 @@ def _with_fewer(handler: Handler) -> Handler:
     return reworded("^ERR unknown subcommand or", "ERR Unknown subcommand or")(run)
 
 
-debug.since("7.4.0", "DEBUG", wrap=_with_newer)
 debug.before("7.2.0", "DEBUG", wrap=with_full_doubles)
 debug.before("7.0.0", "DEBUG", wrap=_with_fewer)
 

@@ -5,10 +5,8 @@ from __future__ import annotations
 from pyredis_cluster.commands.hashes import hashes
 from pyredis_cluster.commands.picks import pick_count, repeated_count
 from pyredis_cluster.commands.scan_options import (
-    novalues_places,
     scan_cursor,
     scan_options,
-    with_newer_arguments,
 )
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import READONLY
@@ -78,28 +76,12 @@ def _pick(call: Call, value: Hash, count: int) -> list[bytes]:
     keys=KeyRange(1, flags=RO | ACCESS),
     since="2.8.0",
     tips=_RANDOM,
-    syntax="key cursor [MATCH pattern] [COUNT count] [NOVALUES@7.4.0]",
+    syntax="key cursor [MATCH pattern] [COUNT count]",
     summary="Iterates over the fields of a hash.",
     complexity="O(1) for every call. O(N) for a complete iteration, including enough command calls for the "
     "cursor to return back to 0. N is the number of elements inside the collection.",
 )
 def hscan(call: Call, argv: list[bytes]) -> Reply:
-    """HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
-
-    An array of the next cursor (0 at the end) and an array of fields with their values; with NOVALUES, of
-    fields only. Raises WRONG_TYPE and errors for an invalid cursor. Invalid options raise errors only if the
-    hash exists.
-    """
-    places = novalues_places(argv[3:])
-    if not places:
-        return hscan_of_7_2(call, argv)
-    options = [word for place, word in enumerate(argv[3:]) if place not in places]
-    cursor, pairs = hscan_of_7_2(call, [*argv[:3], *options])
-    return [cursor, pairs[::2]]
-
-
-@hashes.before("7.4.0", "HSCAN")
-def hscan_of_7_2(call: Call, argv: list[bytes]) -> Reply:
     """HSCAN key cursor [MATCH pattern] [COUNT count]
 
     An array of the next cursor (0 at the end) and an array of fields with their values. Raises WRONG_TYPE and
@@ -115,6 +97,3 @@ def hscan_of_7_2(call: Call, argv: list[bytes]) -> Reply:
         found = list(filter(matches, found))
     values = value.fields
     return [b"%d" % cursor, [part for field in found for part in (field, values[field])]]
-
-
-hashes.since("7.4.0", "HSCAN", wrap=with_newer_arguments(2, has_novalues=True))

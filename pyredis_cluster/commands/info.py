@@ -36,23 +36,9 @@ def info_(call: Call, argv: list[bytes]) -> Reply:
     them. `default` stands for most sections, `all` and `everything` for all but `debug`. Unknown sections are
     ignored.
     """
-    from pyredis_cluster.commands.info_newer import with_newer_fields
-
-    server = call.server
     sections = [
-        (title, with_newer_fields(server, describe(server, facts)))
-        for title, describe, facts in _wanted(call, argv)
+        (title, describe(call.server, facts)) for title, describe, facts in wanted_sections(call, argv)
     ]
-    return Verbatim(text_of(sections))
-
-
-@info.before("7.4.0", "INFO")
-def info_of_7_2(call: Call, argv: list[bytes]) -> Reply:
-    """INFO [section ...]
-
-    A verbatim string with lines `field:value`, in sections, without the fields that Redis 7.4 added.
-    """
-    sections = [(title, describe(call.server, facts)) for title, describe, facts in _wanted(call, argv)]
     return Verbatim(text_of(sections))
 
 
@@ -92,7 +78,7 @@ def _older(call: Call, argv: list[bytes]) -> list[tuple[str, list[tuple[str, obj
     newer = newer_than(call.server.version)
     return [
         (title, [pair for pair in describe(call.server, facts) if not _is_of(pair[0], newer)])
-        for title, describe, facts in _wanted(call, argv)
+        for title, describe, facts in wanted_sections(call, argv)
         if title not in newer
     ]
 
@@ -101,7 +87,8 @@ def _is_of(field: str, names: frozenset[str]) -> bool:
     return field in names or field.startswith("listener")
 
 
-def _wanted(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
+def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
+    """For each section that a request of INFO names: its title, its function, and facts about the process."""
     wanted: set[str] = set()
     for word in argv[1:] or (b"default",):
         name = word.decode("utf-8", "replace").lower()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.commands.generic import generic
-from pyredis_cluster.commands.scan_options import scan_cursor, scan_options, with_newer_arguments
+from pyredis_cluster.commands.scan_options import scan_cursor, scan_options
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import READONLY, TOUCHES_ARBITRARY_KEYS, Category
 from pyredis_cluster.protocol.glob import compile_glob
@@ -99,5 +99,4 @@ def scan(call: Call, argv: list[bytes]) -> Reply:
 
 
 generic.before("7.2.0", "RANDOMKEY", tips=("request_policy:all_shards", "nondeterministic_output"))
-generic.since("7.4.0", "SCAN", wrap=with_newer_arguments(1))
 generic.before("7.2.0", "SCAN", tips=("nondeterministic_output", "request_policy:special"))

@@ -20,7 +20,7 @@ from pyredis_cluster.protocol.errors import (
     CommandError,
     out_of_bounds,
 )
-from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer, integer_between, integer_or_none
+from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between, integer_or_none
 from pyredis_cluster.protocol.reply import OK, Reply
 
 _RANK_OUT_OF_RANGE = out_of_bounds(-INT64_MAX, INT64_MAX)
@@ -28,7 +28,6 @@ _RANK_ZERO = CommandError(
     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to "
     "start from the end of the list"
 )
-_LREM_COUNT = CommandError(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
 _COUNT_NEGATIVE = CommandError("ERR COUNT can't be negative")
 _MAXLEN_NEGATIVE = CommandError("ERR MAXLEN can't be negative")
 
@@ -170,17 +169,6 @@ def lrem(call: Call, argv: list[bytes]) -> Reply:
 
     The number of elements removed. A positive `count` removes at most that many, from the head on; a negative
     one from the tail on; 0 removes all.
-    """
-    if integer(argv[2]) == INT64_MIN:
-        raise _LREM_COUNT
-    return lrem_of_7_2(call, argv)
-
-
-@lists.before("7.4.0", "LREM")
-def lrem_of_7_2(call: Call, argv: list[bytes]) -> Reply:
-    """LREM key count element
-
-    The number of elements removed, as in Redis 7.4. But here `count` may also be -2**63, which 7.4 refuses.
     """
     count = integer(argv[2])
     db = call.db

@@ -12,10 +12,10 @@ def is_command(name: bytes) -> bool:
     """Whether a server of any version has a command of this name, in upper or lower case."""
     from pyredis_cluster.commands.fault import fault
     from pyredis_cluster.commands.registry import COMMANDS, commands_for
-    from pyredis_cluster.version import RELEASES
+    from pyredis_cluster.version import NEWEST
 
     name = name.lower()
-    return name in COMMANDS or name in fault.commands or name in commands_for(max(RELEASES))
+    return name in COMMANDS or name in fault.commands or any(name in commands_for(of) for of in NEWEST)
 
 
 def is_sentinel_command(name: bytes) -> bool:

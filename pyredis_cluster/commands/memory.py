@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import LOADING, READONLY, STALE, Category, Group, Handler
+from pyredis_cluster.execution.command import LOADING, READONLY, STALE, Category, Group
 from pyredis_cluster.execution.help import help_lines
 from pyredis_cluster.execution.keyspec import RO, KeyRange
 from pyredis_cluster.execution.memory_report import MemoryReport, key_bytes, look
@@ -98,29 +98,6 @@ def memory_stats(call: Call, argv: list[bytes]) -> Reply:
         "fragmentation": report.fragmentation,
         "fragmentation.bytes": report.fragmentation_bytes,
     }
-
-
-def _of_7_4(handler: Handler) -> Handler:
-    """Wrap MEMORY STATS: return the fields of Redis 7.4 about hash tables and the allocator."""
-
-    def run(call: Call, argv: list[bytes]) -> Reply:
-        shown: dict[str, Reply] = {}
-        for name, value in handler(call, argv).items():
-            if name == "overhead.total":
-                shown["overhead.db.hashtable.lut"] = shown["overhead.db.hashtable.rehashing"] = 0
-            if name == "keys.count":
-                shown["db.dict.rehashing.count"] = 0
-            if name.startswith("db."):
-                value = {part: size for part, size in value.items() if not part.endswith("slot-to-keys")}
-            shown[name] = value
-            if name == "allocator.resident":
-                shown["allocator.muzzy"] = 0
-        return shown
-
-    return run
-
-
-memory.since("7.4.0", "MEMORY STATS", wrap=_of_7_4)
 
 
 def _databases(report: MemoryReport) -> dict[str, Reply]:

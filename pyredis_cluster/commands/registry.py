@@ -1,13 +1,13 @@
 """Collects the commands of all groups in one table. A name that is declared twice makes the import fail.
 
-Commands that are newer than the default version are in modules of their own (`NEWER`), which are only
+Commands that are newer than the default version are in the package `newer`, which is only
 imported for a server that has them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from importlib import import_module
+from functools import cache
 from types import MappingProxyType
 
 from pyredis_cluster.commands import (
@@ -74,7 +74,6 @@ from pyredis_cluster.commands import (
     transactions,
 )
 from pyredis_cluster.execution.command import Command, Group
-from pyredis_cluster.execution.personality import commands_by_default
 from pyredis_cluster.version import DEFAULT, Version
 
 GROUPS: tuple[Group, ...] = (
@@ -156,16 +155,15 @@ def _join(tables: Iterable[Mapping[bytes, Command]]) -> Mapping[bytes, Command]:
     return MappingProxyType(commands)
 
 
-COMMANDS = _join(map(commands_by_default, GROUPS))
+COMMANDS = _join(group.commands for group in GROUPS)
 """The commands of the default version."""
 
-NEWER: tuple[str, ...] = ("hash_field_expiry",)
-"""Modules with commands that the default version lacks. Each declares them in a `GROUP` of its own."""
 
-
+@cache
 def commands_for(of: Version) -> Mapping[bytes, Command]:
     """The declared commands from which `commands_as_of` makes the command table of Redis version `of`."""
     if of <= DEFAULT:
         return COMMANDS
-    newer = [import_module(f"pyredis_cluster.commands.{name}").GROUP for name in NEWER]
-    return _join(group.newest() for group in (*GROUPS, *newer))
+    from pyredis_cluster.commands.newer import newer_commands
+
+    return newer_commands(COMMANDS, of)

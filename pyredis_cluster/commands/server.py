@@ -17,7 +17,6 @@ from pyredis_cluster.execution.command import (
     WRITE,
     Category,
     Group,
-    Handler,
 )
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer, integer_between
@@ -89,27 +88,6 @@ def flushall(call: Call, argv: list[bytes]) -> Reply:
     if call.server.persistence is not None:
         call.server.persistence.all_flushed()
     return OK
-
-
-def _invalidates_first(handler: Handler) -> Handler:
-    """Wrap FLUSHALL and FLUSHDB: with client-side caching, the calling client gets the invalidation message
-    before the reply.
-
-    Redis 7.4 does so, except within a transaction or a script.
-    """
-
-    def run(call: Call, argv: list[bytes]) -> Reply:
-        reply = handler(call, argv)
-        session = call.session
-        tracking = call.server.tracking
-        if tracking is not None and session.transaction is None and not session.is_script:
-            tracking.send_own_flush(session)
-        return reply
-
-    return run
-
-
-server.since("7.4.0", "FLUSHALL", "FLUSHDB", wrap=_invalidates_first)
 
 
 @server.command(

@@ -95,7 +95,7 @@ def sintercard(call: Call, argv: list[bytes]) -> Reply:
     "SINTERSTORE",
     arity=-3,
     flags=WRITE | DENYOOM,
-    keys=(KeyRange(1, flags=OW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS)),
+    keys=(KeyRange(1, flags=RW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS)),
     syntax="destination key [key ...]",
     summary="Stores the intersection of several sets.",
     complexity=_OF_SMALLEST_SET,
@@ -220,8 +220,3 @@ def sdiffstore(call: Call, argv: list[bytes]) -> Reply:
 
 def _store(call: Call, key: bytes, result: Set | None, event: bytes) -> int:
     return store(call.db, key, result, NOTIFY_SET, event)
-
-
-sets.before(
-    "7.4.0", "SINTERSTORE", keys=(KeyRange(1, flags=RW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS))
-)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.commands.picks import pick_count, repeated_count
-from pyredis_cluster.commands.scan_options import scan_cursor, scan_options, with_newer_arguments
+from pyredis_cluster.commands.scan_options import scan_cursor, scan_options
 from pyredis_cluster.commands.sets import sets
 from pyredis_cluster.config.events import NOTIFY_GENERIC, NOTIFY_SET
 from pyredis_cluster.execution.call import Call
@@ -147,6 +147,3 @@ def sscan(call: Call, argv: list[bytes]) -> Reply:
     if matches is not None:
         found = list(filter(matches, found))
     return [b"%d" % cursor, found]
-
-
-sets.since("7.4.0", "SSCAN", wrap=with_newer_arguments(2))

@@ -19,7 +19,6 @@ from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, WRONG_TYPE, CommandError
 from pyredis_cluster.protocol.numbers import float_or_none, integer
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.protocol.slots import key_slot
 
 sort = Group("generic", Category.SET | Category.SORTEDSET | Category.LIST | Category.DANGEROUS)
 
@@ -98,17 +97,12 @@ def sort_(call: Call, argv: list[bytes]) -> Reply:
     none). With STORE the length of the stored list. Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an
     error if a value is no number.
     """
-    return _sort(call, argv, _leaves_slot)
+    return run_sort(call, argv, None, may_store=True)
 
 
-@sort.before("7.4.0", "SORT")
-def sort_of_7_2(call: Call, argv: list[bytes]) -> Reply:
-    """SORT before Redis 7.4. In a cluster, it refuses all patterns, even for keys in the same slot."""
-    return _sort(call, argv, None)
-
-
-def _sort(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None) -> Reply:
-    options = _parse(call, argv, leaves_slot, may_store=True)
+def run_sort(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> Reply:
+    """Run SORT or SORT_RO. A cluster node refuses the patterns that `leaves_slot` finds; without it, all."""
+    options = _parse(call, argv, leaves_slot, may_store=may_store)
     found = _sorted(call, argv[1], options)
     if options.store is None:
         return found
@@ -135,22 +129,7 @@ def sort_ro(call: Call, argv: list[bytes]) -> Reply:
     An array of the sorted elements, or of the values that the GET patterns find for them (nil if there is
     none). Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an error if a value is no number.
     """
-    return _sorted(call, argv[1], _parse(call, argv, _leaves_slot, may_store=False))
-
-
-@sort.before("7.4.0", "SORT_RO")
-def sort_ro_of_7_2(call: Call, argv: list[bytes]) -> Reply:
-    """SORT_RO before Redis 7.4. In a cluster, it refuses all patterns, even for keys in the same slot."""
-    return _sorted(call, argv[1], _parse(call, argv, None, may_store=False))
-
-
-def _leaves_slot(pattern: bytes, key: bytes) -> bool:
-    """Whether keys that match `pattern` may be in another slot than `key`."""
-    if b"*" not in pattern:
-        return key_slot(pattern) != key_slot(key)
-    before, _, rest = pattern.partition(b"{")
-    tag, closing, _ = rest.partition(b"}")
-    return not closing or not tag or b"*" in before + tag or key_slot(tag) != key_slot(key)
+    return run_sort(call, argv, None, may_store=False)
 
 
 def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> _Options:

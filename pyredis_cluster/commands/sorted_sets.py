@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.commands.picks import pick_count, repeated_count
-from pyredis_cluster.commands.scan_options import scan_cursor, scan_options, with_newer_arguments
+from pyredis_cluster.commands.scan_options import scan_cursor, scan_options
 from pyredis_cluster.config.events import NOTIFY_ZSET
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import DENYOOM, FAST, READONLY, WRITE, Category, Group
@@ -409,4 +409,3 @@ sorted_sets.before(
     wrap=with_full_doubles,
 )
 sorted_sets.before("7.2.0", "ZRANK", "ZREVRANK", arity=3, syntax="key member")
-sorted_sets.since("7.4.0", "ZSCAN", wrap=with_newer_arguments(2))

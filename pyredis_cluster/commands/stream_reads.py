@@ -7,7 +7,7 @@ from functools import partial
 
 from pyredis_cluster.commands.stream_effects import propagate_claim, propagate_last_id
 from pyredis_cluster.commands.stream_groups import consumer_of
-from pyredis_cluster.commands.stream_ids import INVALID_ID, parse_id
+from pyredis_cluster.commands.stream_ids import parse_id
 from pyredis_cluster.commands.stream_read_options import ReadOptions, read_options
 from pyredis_cluster.commands.streams import streams
 from pyredis_cluster.execution.call import Call
@@ -15,16 +15,15 @@ from pyredis_cluster.execution.command import BLOCKING, READONLY, WRITE
 from pyredis_cluster.execution.keyspec import ACCESS, RO, KeyWord
 from pyredis_cluster.execution.personality import reworded
 from pyredis_cluster.keyspace.types.stream import Stream, StreamConsumer, StreamGroup
-from pyredis_cluster.keyspace.types.stream_id import MAX_ID, MIN_ID, StreamId, id_text, next_id, previous_id
-from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, c_string
+from pyredis_cluster.keyspace.types.stream_id import MAX_ID, MIN_ID, StreamId, id_text, next_id
+from pyredis_cluster.protocol.errors import CommandError, c_string
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Raw, Reply
 
-_NEWEST_IN_GROUP = CommandError(
+NEWEST_IN_GROUP = CommandError(
     "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this "
     "consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return "
     "an empty result set."
 )
-_LAST_IN_GROUP = CommandError(_NEWEST_IN_GROUP.message.replace(b"$", b"+"))
 _NEW_IN_XREAD = CommandError(
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 )
@@ -49,41 +48,12 @@ def _key_positions(argv: list[bytes]) -> list[int]:
     summary="Returns the entries of streams that come after given ids; waits for some.",
     complexity="",
 )
-def xread(call: Call, argv: list[bytes]) -> Reply:
+def xread(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
     """XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]
 
     A map from keys to arrays of the entries after the given ids. If there are none, a null array; with BLOCK,
     the client first waits that long for new entries. The id `$` stands for the last entry at the time of the
-    request. With `+` instead of an id, that last entry itself is returned.
-    """
-    if b"+" not in argv:
-        return _xread(call, argv, True)
-    options = read_options(argv, is_group=False, is_script=False)
-    ids = [
-        _before_last(call, key) if text == b"+" else text
-        for key, text in zip(options.keys, options.ids, strict=True)
-    ]
-    return _xread(call, [*argv[: -len(ids)], *ids], True)
-
-
-def _before_last(call: Call, key: bytes) -> bytes:
-    """The id before the last one of a stream, so that XREAD returns the last entry. Raises WRONG_TYPE.
-
-    If the last entry was deleted, nothing comes after this id, as in Redis 7.4.
-    """
-    stream = call.db.peek(key)
-    if stream is None:
-        return id_text(MIN_ID)
-    if not isinstance(stream, Stream):
-        raise WRONG_TYPE
-    return id_text(MIN_ID if stream.last_id == MIN_ID else previous_id(stream.last_id))
-
-
-def _xread(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
-    """XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]
-
-    XREAD without the id `+`, as before Redis 7.4. In a script, BLOCK is an error, or has no effect if
-    `scripts_may_block` is set.
+    request. In a script, BLOCK is an error, or has no effect if `scripts_may_block` is set.
     """
     options = read_options(argv, is_group=False, is_script=call.session.is_script and not scripts_may_block)
     read = call.db.read
@@ -144,7 +114,7 @@ def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
         "the stream getting new data."
     ),
 )
-def xreadgroup(call: Call, argv: list[bytes]) -> Reply:
+def xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
     """XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
     STREAMS key [key ...] id [id ...]
 
@@ -152,26 +122,6 @@ def xreadgroup(call: Call, argv: list[bytes]) -> Reply:
     that long for new entries. The id `>` requests entries that no consumer of the group has got yet; any
     other id requests the entries after it that are pending for this consumer. Raises an error if a key or its
     group does not exist, or is deleted while the client waits.
-    """
-    try:
-        return _xreadgroup(call, argv, True)
-    except CommandError as error:
-        if error is INVALID_ID:
-            # Find the invalid id, because `+` has an error message of its own.
-            for text in read_options(argv, is_group=True, is_script=False).ids:
-                if text == b"+":
-                    raise _LAST_IN_GROUP from None
-                if text != b">":
-                    parse_id(text)
-        raise
-
-
-def _xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
-    """XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
-    STREAMS key [key ...] id [id ...]
-
-    XREADGROUP as before Redis 7.4. In a script, BLOCK is an error, or has no effect if `scripts_may_block` is
-    set.
     """
     options = read_options(argv, is_group=True, is_script=call.session.is_script and not scripts_may_block)
     keyspace = call.keyspace
@@ -207,8 +157,6 @@ def _xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) 
     return call.block(options.keys, options.timeout_ms, NULL_ARRAY, Stream, needs_keys=True)
 
 
-streams.before("7.4.0", "XREAD")(_xread)
-streams.before("7.4.0", "XREADGROUP")(_xreadgroup)
 streams.before(
     "7.2.0",
     "XREAD",
@@ -235,7 +183,7 @@ def _source(
     if text == b">":
         return key, stream, group, None
     if text == b"$":
-        raise _NEWEST_IN_GROUP
+        raise NEWEST_IN_GROUP
     after = parse_id(text)
     # Redis treats the highest possible id like `>`.
     return key, stream, group, None if after == MAX_ID else after

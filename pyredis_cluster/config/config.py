@@ -79,7 +79,7 @@ class Config:
         self._values["dir"] = directory
         self._told: set[str] = set()
         self.version: Version = DEFAULT
-        """The version of Redis that this server emulates (`redis-version`)."""
+        """The version that this server emulates (`redis-version` or `valkey-version`)."""
         self._change_directory = change_directory
         self._join_path = join_path
         self._log_warning = log_warning or _ignore
@@ -357,6 +357,10 @@ class Config:
         self._told.update(staged)
         if "redis-version" in staged:
             self._become(version(staged["redis-version"]))
+            values["valkey-version"] = "none"
+        if "valkey-version" in staged:
+            name = staged["valkey-version"]
+            self._become(version(values["redis-version"] if name == "none" else f"valkey-{name}"))
         old = {name: values[name] for name in staged}
         hooks: dict[Hook, str] = {}
         for name, value in staged.items():
@@ -384,7 +388,7 @@ class Config:
         """Emulate Redis version `of`. Directives that are not set get the defaults of that version."""
         self.version = of
         for name, directive in DIRECTIVES.items():
-            if directive.before and name not in self._told:
+            if (directive.before or directive.later) and name not in self._told:
                 self._values[name] = directive.default_of(of)
 
     def _undo(self, old: Mapping[str, Any], hooks: Iterable[Hook]) -> None:

@@ -16,7 +16,7 @@ from pyredis_cluster.config.kinds import (
     Text,
     YesNo,
 )
-from pyredis_cluster.version import Version, version
+from pyredis_cluster.version import Version, has
 
 
 class Traits(TypedDict, total=False):
@@ -35,6 +35,7 @@ class Traits(TypedDict, total=False):
     hidden_since: str
     before: tuple[tuple[str, Any], ...]
     later_kind: tuple[str, AnyKind] | None
+    later: tuple[tuple[str, Any], ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +56,7 @@ class Directive:
     `hidden_since`      the version that hid it, if it is newer than 6.2
     `before`            pairs of a version and the default before that version, the oldest first
     `later_kind`        a version, and the kind of value from that version on, if it was changed
+    `later`             pairs of a version after 7.2 and the default from that version on, the oldest first
     """
 
     name: str
@@ -74,25 +76,27 @@ class Directive:
     hidden_since: str = ""
     before: tuple[tuple[str, Any], ...] = ()
     later_kind: tuple[str, AnyKind] | None = None
+    later: tuple[tuple[str, Any], ...] = ()
 
     def is_known(self, name: str, to: Version) -> bool:
         """Whether a server of version `to` accepts `name`, which is the directive's name or alias."""
         since = self.since if name == self.name else self.alias_since
-        return not since or to >= version(since)
+        return not since or has(to, since)
 
     def kind_of(self, of: Version) -> AnyKind:
         """The kind of value that the directive has in Redis version `of`."""
         later = self.later_kind
-        return self.kind if later is None or of < version(later[0]) else later[1]
+        return self.kind if later is None or not has(of, later[0]) else later[1]
 
     def is_hidden(self, to: Version) -> bool:
         """Whether CONFIG GET of version `to` shows the directive only when its exact name is given."""
-        return self.hidden and (not self.hidden_since or to >= version(self.hidden_since))
+        return self.hidden and (not self.hidden_since or has(to, self.hidden_since))
 
     def default_of(self, of: Version) -> Any:
         """The default value in version `of`."""
-        older = [(version(until), value) for until, value in self.before if of < version(until)]
-        return older[0][1] if older else self.default
+        older = [value for until, value in self.before if not has(of, until)]
+        newer = [value for since, value in self.later if has(of, since)]
+        return older[0] if older else newer[-1] if newer else self.default
 
 
 def yes_no(name: str, default: bool, summary: str, **traits: Unpack[Traits]) -> Directive:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.client_memory import ClientMemory, client_memory
 from pyredis_cluster.execution.pubsub import is_subscribed
-from pyredis_cluster.version import DEFAULT
+from pyredis_cluster.version import DEFAULT, Version
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
@@ -69,7 +69,7 @@ def _fields(names: bytes) -> re.Pattern[bytes]:
     return re.compile(rb" (?:%b)=\S*" % b"|".join(names.split()))
 
 
-_NEWER = {
+_NEWER: dict[Version, re.Pattern[bytes]] = {
     (7, 0): _fields(b"lib-name lib-ver"),
     (6, 2): _fields(b"lib-name lib-ver ssub multi-mem rbs rbp resp"),
 }

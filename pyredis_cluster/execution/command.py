@@ -14,19 +14,20 @@ Source: the command tips, key specifications and COMMAND pages of the Redis docu
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import Flag, auto
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from pyredis_cluster.execution.keyspec import KeyFlag, KeySpec, are_movable, legacy_range
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import DEFAULT, Version, version
+from pyredis_cluster.version import DEFAULT, Version, first_release, version
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.call import Call
     from pyredis_cluster.execution.server_state import ServerState
 
 Handler = Callable[["Call", list[bytes]], Reply]
+_Declared = TypeVar("_Declared", bound=Handler)
 Wrap = Callable[[Handler], Handler]
 GetKeys = Callable[[list[bytes]], list[int]]
 KeyFlagsOf = Callable[[list[bytes]], KeyFlag]
@@ -138,7 +139,9 @@ class Docs:
     @property
     def shown_history(self) -> list[tuple[str, str]]:
         """The part of `history` up to the Redis version that is described."""
-        return [change for change in self.history if version(change[0]) <= self.version]
+        return [
+            (shown, text) for since, text in self.history if (shown := first_release(self.version, since))
+        ]
 
 
 @dataclass(slots=True)
@@ -213,13 +216,6 @@ class Group:
         self.name = name
         self.category = category or Category(0)
         self.commands: dict[bytes, Command] = {}
-        """The commands as declared: those of the newest version, but without the new handlers of `since`."""
-        self.changed_later: set[tuple[bytes, bytes]] = set()
-        """The commands that differ in the default version, according to `before`.
-
-        Each is the name of the command and that of the subcommand, which is empty if there is none.
-        """
-        self._wraps: list[tuple[str, str, Wrap]] = []
 
     def command(
         self,
@@ -241,7 +237,7 @@ class Group:
         deprecated_since: str = "",
         replaced_by: str = "",
         syscmd: bool = False,
-    ) -> Callable[[Handler], Handler]:
+    ) -> Callable[[_Declared], _Declared]:
         """Declare the command that the decorated handler runs.
 
         A name of two words (`CONFIG GET`) declares a subcommand of a container that was declared before. The
@@ -251,7 +247,7 @@ class Group:
         Raises ValueError if the declaration contradicts itself or another one.
         """
 
-        def declare(handler: Handler) -> Handler:
+        def declare(handler: _Declared) -> _Declared:
             docs = Docs(summary, complexity, syntax, history, deprecated_since, replaced_by, syscmd)
             finders = (get_keys, key_flags_of, flags_of)
             self._add(name, handler, arity, flags, keys, categories, since, tuple(tips), docs, finders)
@@ -306,45 +302,12 @@ class Group:
         )
         for name in names:
             self._declared(name).former.append(former)
-            if former.until > DEFAULT:
-                parent, _, subname = name.lower().encode().partition(b" ")
-                self.changed_later.add((parent, subname))
 
         def decorate(handler: Handler) -> Handler:
             former.handler = handler
             return handler
 
         return decorate
-
-    def since(self, version_text: str, *names: str, wrap: Wrap) -> None:
-        """Declare that commands of this group have another handler from version `version_text` on.
-
-        `wrap` derives the new handler from the declared one. Older versions keep the declared handler, unless
-        `before` gives them another one. Only `newest` calls `wrap`, when a server needs the newer commands.
-        """
-        self._wraps += [(name, version_text, wrap) for name in names]
-
-    def newest(self) -> dict[bytes, Command]:
-        """The commands as in the newest version, with the new handlers of `since`.
-
-        Raises ValueError if `since` was used for a command without a handler.
-        """
-        found = dict(self.commands)
-        for name, version_text, wrap in self._wraps:
-            parent, _, subname = name.lower().encode().partition(b" ")
-            command = found[parent].subcommands[subname] if subname else found[parent]
-            if command.handler is None:
-                raise ValueError(f"{name} has no handler")
-            former = command.former
-            until = version(version_text)
-            if not any(each.until == until and each.handler for each in former):
-                former = [*former, Former(until, handler=command.handler)]
-            command = replace(command, handler=wrap(command.handler), former=former)
-            if subname:
-                subcommands = {**found[parent].subcommands, subname: command}
-                command = replace(found[parent], subcommands=subcommands)
-            found[parent] = command
-        return found
 
     def _declared(self, name: str) -> Command:
         parent, _, subname = name.lower().encode().partition(b" ")
@@ -388,6 +351,10 @@ class Group:
             flags_of=finders[2],
         )
         _check(command)
+        self._store(command)
+
+    def _store(self, command: Command) -> None:
+        parent_name, _, subname = command.name.partition("|")
         if subname:
             siblings = self.commands[parent_name.encode()].subcommands
             key = subname.encode()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyredis_cluster.execution.command import MAY_REPLICATE, Category, Command
 from pyredis_cluster.execution.keyspec import KeyCount, KeyFlag, KeyRange, KeySpec, KeyWord
 from pyredis_cluster.protocol.reply import Reply, SetReply, Status
+from pyredis_cluster.version import first_release
 
 _ACCESS_KINDS = KeyFlag.RO | KeyFlag.RW | KeyFlag.OW | KeyFlag.RM
 
@@ -52,7 +53,7 @@ def document(command: Command) -> dict[str, Reply]:
     found: dict[str, Reply] = {}
     if docs.summary:
         found["summary"] = docs.summary
-    found["since"] = command.since
+    found["since"] = first_release(docs.version, command.since)
     found["group"] = command.group
     if docs.complexity:
         found["complexity"] = docs.complexity
@@ -62,7 +63,7 @@ def document(command: Command) -> dict[str, Reply]:
     if flags:
         found["doc_flags"] = SetReply(flags)
     if docs.deprecated_since:
-        found["deprecated_since"] = docs.deprecated_since
+        found["deprecated_since"] = first_release(docs.version, docs.deprecated_since)
     if docs.replaced_by:
         found["replaced_by"] = docs.replaced_by
     if docs.shown_history:

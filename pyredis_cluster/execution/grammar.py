@@ -27,7 +27,7 @@ from dataclasses import dataclass, replace
 TYPES = frozenset(("key", "string", "integer", "double", "unix-time", "pattern"))
 
 _LEXEME = re.compile(r'\.\.\.|""|[][<>()|]|[^][<>()|\s]+')
-_ANNOTATION = re.compile(r"(?:@(?P<until>-?)(?P<since>[0-9.]+))?(?:#(?P<spec>[0-9]+))?$")
+_ANNOTATION = re.compile(r"(?:@(?P<until>-?)(?P<since>(?:[0-9.,]|valkey-)+))?(?:#(?P<spec>[0-9]+))?$")
 _CLOSING = {"[": "]", "<": ">", "(": ")"}
 
 

@@ -1,11 +1,8 @@
-"""Derives the command table of any Redis version from the declarations, which describe the newest version.
+"""Derives the commands of an older Redis version from the declarations, which describe the default one.
 
 `since` and the documented history of a command tell which commands and descriptions the version did not have.
 These are left out. Other differences are declared next to the handler (`Group.before`). All this happens when
 a server is created: an older version's table has other handlers, and running a command costs nothing extra.
-
-The commands of the default version are derived when they are imported (`commands_by_default`). That is fast,
-because it leaves out all commands that later versions have not changed.
 """
 
 from __future__ import annotations
@@ -15,10 +12,10 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.execution.command import Command, Docs, Former, Group, Handler
+from pyredis_cluster.execution.command import Command, Docs, Former, Handler
 from pyredis_cluster.protocol.errors import CommandError, former_subcommand_syntax
 from pyredis_cluster.protocol.reply import FullDouble, Reply, Status
-from pyredis_cluster.version import DEFAULT, Version, version
+from pyredis_cluster.version import Version, has, version
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.call import Call
@@ -30,33 +27,6 @@ _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
 _CLUSTER_IS_DISABLED = CommandError("ERR This instance has cluster support disabled")
 
 
-def commands_by_default(group: Group) -> Mapping[bytes, Command]:
-    """The commands of a group as in the default version.
-
-    This runs at each start of a program, so it is fast: only commands that later versions have changed are
-    derived. The others are returned as declared.
-    """
-    if not group.changed_later:
-        return group.commands
-    found = dict(group.commands)
-    for name, subname in group.changed_later:
-        command = found[name]
-        if subname:
-            subcommands = {**command.subcommands, subname: _by_default(command.subcommands[subname])}
-            found[name] = replace(command, subcommands=subcommands)
-        else:
-            found[name] = _by_default(command)
-    return found
-
-
-def _by_default(command: Command) -> Command:
-    later = [former for former in command.former if former.until > DEFAULT]
-    older = [former for former in command.former if former.until <= DEFAULT]
-    for former in sorted(later, key=lambda each: each.until, reverse=True):
-        command = _changed(command, former, former_of_result=older)
-    return command
-
-
 def commands_as_of(commands: Mapping[bytes, Command], of: Version) -> dict[bytes, Command]:
     """The commands of Redis version `of`. O(commands)."""
     found = {name: _as_of(command, of) for name, command in commands.items()}
@@ -64,7 +34,7 @@ def commands_as_of(commands: Mapping[bytes, Command], of: Version) -> dict[bytes
 
 
 def _as_of(command: Command, of: Version) -> Command | None:
-    if version(command.since) > of:
+    if not has(of, command.since):
         return None
     found = replace(
         command,
@@ -86,17 +56,15 @@ def _as_of(command: Command, of: Version) -> Command | None:
 
 def _docs_as_of(docs: Docs, of: Version) -> Docs:
     docs = replace(docs, version=of)
-    if docs.deprecated_since and version(docs.deprecated_since) > of:
+    if docs.deprecated_since and not has(of, docs.deprecated_since):
         docs = replace(docs, deprecated_since="", replaced_by="")
     return docs
 
 
-def _changed(command: Command, former: Former, former_of_result: list[Former] | None = None) -> Command:
+def _changed(command: Command, former: Former) -> Command:
     names = ("handler", "arity", "categories", "keys", "get_keys", "tips")
     changes = {name: value for name in names if (value := getattr(former, name)) is not None}
     changes["flags"] = (command.flags | former.adds) & ~former.drops
-    if former_of_result is not None:
-        changes["former"] = former_of_result
     handler = changes.get("handler", command.handler)
     if former.wrap is not None and handler is not None:
         changes["handler"] = former.wrap(handler)

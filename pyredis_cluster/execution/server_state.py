@@ -43,7 +43,7 @@ from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.expiry_cycle import ExpiryCycle
 from pyredis_cluster.keyspace.keyspace import UNSETTLED, Keyspace
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.version import DEFAULT, Version
+from pyredis_cluster.version import DEFAULT, Version, has
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -65,7 +65,7 @@ if TYPE_CHECKING:
 
 def _database_class(of: Version) -> type[Database]:
     """The class for the databases of a server that emulates version `of`."""
-    if of <= DEFAULT:
+    if not has(of, "7.4.0,valkey-9.0.0"):
         return Database
     from pyredis_cluster.keyspace.field_expiry import TimedDatabase
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pyredis_cluster.execution.command import Command
 from pyredis_cluster.execution.grammar import Choice, Node, Repeat, Token, Word, parse
 from pyredis_cluster.protocol.reply import Reply, SetReply, Status
-from pyredis_cluster.version import Version, version
+from pyredis_cluster.version import Version, first_release, has
 
 
 def _words(text: str) -> frozenset[str]:
@@ -131,8 +131,9 @@ def argument_tree(command: Command) -> list[Argument]:
 
 def _as_of(tree: list[Argument], of: Version) -> list[Argument]:
     """The arguments that exist in Redis version `of`."""
-    kept = [argument for argument in tree if not argument.since or version(argument.since) <= of]
+    kept = [argument for argument in tree if not argument.since or has(of, argument.since)]
     for argument in kept:
+        argument.since = argument.since and first_release(of, argument.since)
         argument.arguments = _as_of(argument.arguments, of)
     return kept
 

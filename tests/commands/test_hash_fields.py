@@ -1,6 +1,6 @@
 """Hash fields that expire, as in Redis 7.4: expiry, propagation and events.
 
-Replies are compared with those of a real server in `tests/conformance/transcripts/hash_fields.txt`.
+Replies are compared with a real server's in `tests/conformance/transcripts/newer/hash_fields.txt`.
 """
 
 from __future__ import annotations

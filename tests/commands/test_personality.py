@@ -13,7 +13,7 @@ from pyredis_cluster.commands.scripting import scripting_of
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.execution.acl.errors import RuleError
 from pyredis_cluster.execution.interfaces.cluster import Cluster
-from pyredis_cluster.version import RELEASES
+from pyredis_cluster.version import RELEASES, is_valkey, name_of
 from tests.support.inprocess import Harness
 
 OLDER = ["6.2", "7.0"]
@@ -39,13 +39,21 @@ class _Slots:
         return [[0, 5460, node, node], [5461, 16383, node]]
 
 
-@pytest.mark.parametrize(("version", "release"), [(f"{a}.{b}", text) for (a, b), text in RELEASES.items()])
+@pytest.mark.parametrize(
+    ("version", "release"), [(name_of(of), text) for of, text in RELEASES.items() if not is_valkey(of)]
+)
 def test_a_client_is_told_the_release(version: str, release: str) -> None:
     harness = Harness(redis_version=version)
     assert f"redis_version:{release}\r\n".encode() in harness.run("INFO server")
     assert release.encode() in harness.run("HELLO")
     assert harness.run("CONFIG GET redis-version") == [b"redis-version", version.encode()]
     assert b"redis-version" not in harness.run("CONFIG GET *")
+
+
+def test_valkey_has_its_own_releases() -> None:
+    harness = Harness(valkey_version="9.1")
+    assert b"9.1.2" in harness.run("HELLO")
+    assert harness.run("CONFIG GET valkey-version") == [b"valkey-version", b"9.1"]
 
 
 def test_it_cannot_be_changed() -> None:

@@ -1,6 +1,6 @@
-"""With `--redis-version`, our server replies to the transcripts like that version of Redis.
+"""With `--redis-version` or `--valkey-version`, our server replies to the transcripts like that server.
 
-`personality_differences.txt` lists the permanent differences. A line of it that is no longer needed fails the
+The files in `differences/` list the permanent differences. A line there that is no longer needed fails the
 test, and so does a pattern that also matches equal replies. By default, only the groups run in which versions
 differ most. PYREDIS_TEST_PERSONALITIES=all runs all groups, over RESP2 and RESP3, standalone and as a cluster
 node.
@@ -12,32 +12,31 @@ import os
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from pyredis_cluster.version import RELEASES
+from pyredis_cluster.version import DEFAULT, RELEASES, has, name_of
 from pyredis_cluster.version import version as redis_version
 from tests.conformance.command_table import command_docs, command_infos, text
 from tests.conformance.comparison import same_reply
 from tests.conformance.runner import Target, run_section
-from tests.conformance.transcript import Section, Step, all_groups, load_group
+from tests.conformance.transcript import Section, Step, all_groups, load_group, newer_groups
 from tests.conformance.verdicts import shorten, show
-from tests.support.servers import REDIS_6_2, REDIS_7_0, REDIS_7_4, find_real_servers, our_program
+from tests.support.servers import our_program, real_program
 from tests.support.wire import Node
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 
 EVERYTHING = os.environ.get("PYREDIS_TEST_PERSONALITIES") == "all"
-GROUPS = (
-    all_groups()
-    if EVERYTHING
-    else ["cluster", "connection", "errors_arity", "expiry", "hash_fields", "server", "strings"]
-)
-MODES = [(2, False), (3, False), (2, True), (3, True)] if EVERYTHING else [(2, False)]
-VERSIONS = {"6.2": REDIS_6_2, "7.0": REDIS_7_0, "7.4": REDIS_7_4}
-DIFFERENCES = Path(__file__).parent / "personality_differences.txt"
+MODES = [(2, False), (3, False), (2, True), (3, True)]
+VERSIONS = [name for name in map(name_of, RELEASES) if name not in ("7.2", "8.4")]
+"""The versions to compare. `test_transcripts.py` has 7.2, and no package has a binary of 8.4."""
+DIFFER_MOST = ["cluster", "connection", "errors_arity", "expiry", "server", "strings"]
+BY_DEFAULT = ["6.2", "7.0", "8.2", "8.6", "valkey-9.1"]
+DIFFERENCES = Path(__file__).parent / "differences"
 MARKS = {"resp3", "standalone", "cluster", "perhaps"}
 """Words in the list of differences: the difference exists only with RESP3, in one mode, or by chance."""
 
@@ -56,7 +55,7 @@ class Pair(NamedTuple):
 
 
 class Difference(NamedTuple):
-    """A known difference from real Redis, as a line of `personality_differences.txt` describes it."""
+    """A known difference from real Redis, as a line of `differences/*.txt` describes it."""
 
     versions: frozenset[str]
     marks: frozenset[str]
@@ -96,13 +95,15 @@ class Difference(NamedTuple):
         return f"{section.name} / {shorten(text, 200)}"
 
 
+@cache
 def differences() -> list[Difference]:
-    """Read the list of known differences from `personality_differences.txt`.
+    """Read the list of known differences from `differences/*.txt`.
 
     Its lines are `VERSIONS [MARKS] GROUP / SECTION / LINE`, where the last two are patterns.
     """
     found = []
-    for line in DIFFERENCES.read_text(encoding="utf-8").splitlines():
+    texts = [path.read_text(encoding="utf-8") for path in sorted(DIFFERENCES.glob("*.txt"))]
+    for line in "\n".join(texts).splitlines():
         if line and not line.startswith("#"):
             place, section, pattern = line.split(" / ", 2)
             versions, *marks, group = place.split()
@@ -121,9 +122,9 @@ def pair() -> Iterator[Callable[[str, bool], Pair]]:
     pairs: dict[tuple[str, bool], Pair] = {}
 
     def find(version: str, cluster: bool) -> Pair:
-        program = find_real_servers().get(VERSIONS[version])
+        program = real_program(version)
         release = RELEASES[redis_version(version)]
-        if program is None or program.version != release:
+        if program.version != release:
             # Skip the test if another release of this version is installed: its bugs differ from those that
             # our server imitates.
             pytest.skip(f"no Redis {release} on this machine")
@@ -140,9 +141,18 @@ def pair() -> Iterator[Callable[[str, bool], Pair]]:
             target.stop()
 
 
-@pytest.mark.parametrize(("resp", "cluster"), MODES)
-@pytest.mark.parametrize("group", GROUPS)
-@pytest.mark.parametrize("version", VERSIONS)
+def _cases() -> Iterator[object]:
+    for version in VERSIONS if EVERYTHING else BY_DEFAULT:
+        newer = newer_groups() if redis_version(version) > DEFAULT else []
+        for group in [*(all_groups() if EVERYTHING else DIFFER_MOST), *newer]:
+            for resp, cluster in (
+                MODES if EVERYTHING else [(3, True), (2, False)] if group in newer else MODES[:1]
+            ):
+                name = f"{version}-{group}-{'c' if cluster else 'r'}{resp}"
+                yield pytest.param(version, group, resp, cluster, id=name)
+
+
+@pytest.mark.parametrize(("version", "group", "resp", "cluster"), list(_cases()))
 def test_transcripts(
     version: str, group: str, resp: int, cluster: bool, pair: Callable[[str, bool], Pair]
 ) -> None:
@@ -152,7 +162,7 @@ def test_transcripts(
     expected: set[str] = set()
     found: set[str] = set()
     for section in load_group(group):
-        if not section.runs_in(resp=resp, cluster=cluster):
+        if not section.runs_in(resp=resp, cluster=cluster) or not has(redis_version(version), section.since):
             continue
         known = [each for each in differences() if each.covers(version, section, resp=resp, cluster=cluster)]
         for step, real, ours in servers.run(section, resp):
@@ -173,7 +183,7 @@ def test_transcripts(
 
 
 def test_every_difference_is_in_a_transcript() -> None:
-    sections = [section for group in all_groups() for section in load_group(group)]
+    sections = [section for group in all_groups() + newer_groups() for section in load_group(group)]
     unused = [
         " / ".join(each[2:])
         for each in differences()

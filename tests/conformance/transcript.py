@@ -17,7 +17,9 @@ _PART = r"(?:[^{}]|\{[^{}|]*\})*"
 _ALTERNATIVES = re.compile(rf"(?:\{{|«)((?<=\{{){_PART}\|{_PART}(?=\}})|(?<=«)[^»]*(?=»))[}}»]")
 _SEQUENCE = re.compile(r"<([^<>]*#[^<>]*) (-?\d+)\.\.(-?\d+)>")
 _REPEATED = re.compile(r"<([^<>*]+)\*(\d+)>")
-_SECTION = re.compile(r"--- (?P<name>.*?)(?: \((?P<options>[a-z0-9, ]+)\))?$")
+_SECTION = re.compile(
+    r"--- (?P<name>.*?)(?: \((?P<options>[a-z0-9, ]+)\))?(?: @(?P<since>[-a-z0-9.,]+\.\d))?$"
+)
 _CLIENT = re.compile(r"(\d*)([<>])$")
 _COMPARISON = re.compile(r"(monitor|~|~2|~~|\?\d*|%=?[\w,-]*)$")
 _ESCAPES = {"n": 10, "r": 13, "t": 9, "b": 8, "a": 7}
@@ -59,6 +61,8 @@ class Section:
     line: int
     options: frozenset[str]
     steps: tuple[Step, ...] = field(repr=False)
+    since: str = "1.0"
+    """The first versions that run the section, such as `8.4,valkey-9.0`."""
 
     def runs_in(self, *, resp: int, cluster: bool) -> bool:
         """Whether the section's options allow this RESP version, and cluster or standalone mode."""
@@ -173,7 +177,7 @@ class _Parser:
     def __init__(self, group: str) -> None:
         self.group = group
         self.sections: list[Section] = []
-        self._header: tuple[str, int, frozenset[str]] | None = None
+        self._header: tuple[str, int, frozenset[str], str] | None = None
         self._steps: list[Step] = []
         self._around: dict[str, list[Step]] = {"@before": [], "@after": []}
 
@@ -187,7 +191,7 @@ class _Parser:
             options = frozenset(re.findall(r"[a-z0-9]+", header.group("options") or ""))
             if options - SECTION_OPTIONS:
                 raise ValueError(f"unknown section options {set(options - SECTION_OPTIONS)}")
-            self._header = (header.group("name"), number, options)
+            self._header = (header.group("name"), number, options, header.group("since") or "1.0")
         elif self._header is None:
             raise ValueError("a command before the first section")
         elif text.startswith("@"):
@@ -212,8 +216,8 @@ class _Parser:
     def finish(self) -> None:
         """End the current section."""
         if self._header:
-            name, line, options = self._header
-            self.sections.append(Section(self.group, name, line, options, tuple(self._steps)))
+            name, line, options, since = self._header
+            self.sections.append(Section(self.group, name, line, options, tuple(self._steps), since))
         self._header, self._steps, self._around = None, [], {"@before": [], "@after": []}
 
 
@@ -238,5 +242,10 @@ def load_group(group: str) -> list[Section]:
 
 
 def all_groups() -> list[str]:
-    """The names of all transcripts."""
+    """The names of the transcripts for every version."""
     return sorted(path.stem for path in TRANSCRIPTS.glob("*.txt"))
+
+
+def newer_groups() -> list[str]:
+    """The names of the transcripts for versions after 7.2, such as `newer/strings`."""
+    return sorted(f"newer/{path.stem}" for path in TRANSCRIPTS.glob("newer/*.txt"))

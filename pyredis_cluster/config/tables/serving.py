@@ -17,7 +17,7 @@ from pyredis_cluster.config.directive import (
 )
 from pyredis_cluster.config.kinds import UINT_MAX, Choice, Choices, MemoryOrPercent, Number, Octal
 from pyredis_cluster.config.specials import DEFAULT_OUTPUT_LIMITS, Addresses, Integers, OutputBufferLimits
-from pyredis_cluster.version import DEFAULT_NAME
+from pyredis_cluster.version import DEFAULT_NAME, VALKEY_NAMES
 from pyredis_cluster.version import NAMES as VERSION_NAMES
 
 _ALLOWED = ("no", "yes", "local")
@@ -133,6 +133,14 @@ GENERAL: list[Directive] = [
         DEFAULT_NAME,
         VERSION_NAMES,
         "Version of Redis that this server is to its clients.",
+        immutable=True,
+        hidden=True,
+    ),
+    choice(
+        "valkey-version",
+        "none",
+        ("none", *VALKEY_NAMES),
+        "Version of Valkey that this server is to its clients, instead of Redis.",
         immutable=True,
         hidden=True,
     ),

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.commands.registry import COMMANDS, commands_for
+from pyredis_cluster.execution.additions import Additions, with_additions
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import FAST, LOADING, READONLY, STALE, Command, Group, Handler
-from pyredis_cluster.execution.personality import commands_as_of, commands_by_default
+from pyredis_cluster.execution.describe import document
+from pyredis_cluster.execution.personality import commands_as_of
 from pyredis_cluster.execution.syntax import argument_tree
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import RELEASES, Version
+from pyredis_cluster.version import RELEASES, Version, name_of
+from pyredis_cluster.version import version as version_of
 
 
 @pytest.fixture
@@ -112,21 +115,26 @@ def test_every_version_of_all_commands_is_whole(version: Version) -> None:
             assert subcommand.handler is not None
 
 
-def test_a_newer_handler_leaves_the_default_version_alone(group: Group) -> None:
-    plain = group.commands[b"old"].handler
-    group.since("7.4.0", "OLD", wrap=bracketed)
-    group.before("7.4.0", "NEW", adds=LOADING)
-    table = commands_by_default(group)
-    assert table[b"old"].handler is plain
-    assert LOADING in table[b"new"].flags
-    assert run(commands_as_of(group.newest(), (7, 4))[b"old"]) == b"<now>"
-    assert run(commands_as_of(group.newest(), (7, 2))[b"old"]) == b"now"
-    # Older versions are derived from the default one, without applying any difference twice.
-    assert run(commands_as_of(table, (7, 0))[b"old"]) == b"now"
+def test_additions_leave_other_versions_alone(group: Group) -> None:
+    newer = Additions("string")
+    newer.since("8.0.0,valkey-9.0.0", "OLD", wrap=bracketed)
+    newer.since("valkey-8.1.0", "OLD")(lambda call, argv: b"forked")
+    replies = {
+        name: run(with_additions(group.commands, [newer], version_of(name))[b"old"])
+        for name in ("8.6", "valkey-9.1", "valkey-8.1", "valkey-8.0", "7.4")
+    }
+    assert list(replies.values()) == [b"<now>", b"<forked>", b"forked", b"now", b"now"]
 
 
 def test_only_a_command_with_a_handler_can_get_a_newer_one(group: Group) -> None:
     group.container("PARENT")
-    group.since("7.4.0", "PARENT", wrap=bracketed)
-    with pytest.raises(ValueError, match="PARENT has no handler"):
-        group.newest()
+    newer = Additions("string")
+    newer.since("7.4.0", "PARENT", wrap=bracketed)
+    with pytest.raises(ValueError, match="parent has no handler"):
+        with_additions(group.commands, [newer], (7, 4))
+
+
+@pytest.mark.parametrize("of", RELEASES, ids=name_of)
+def test_every_version_can_describe_its_commands(of: Version) -> None:
+    for command in commands_as_of(commands_for(of), of).values():
+        assert document(command)["since"][0].isdigit()

@@ -44,7 +44,7 @@ ELSEWHERE = {
     "commands/test_acl.py": "acllog-max-len",
     "commands/test_config.py": "enable-protected-configs",
     "commands/test_fault.py": "enable-fault-command",
-    "commands/test_personality.py": "redis-version",
+    "commands/test_personality.py": "redis-version valkey-version",
     "integration/test_program.py": "port bind unixsocket unixsocketperm daemonize supervised pidfile "
     "loglevel logfile always-show-logo dir crash-log-enabled",
     "commands/test_debug.py": "use-exit-on-panic enable-module-command",

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import Handler
 from pyredis_cluster.execution.help import with_help
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
+
+debug = Additions("server")
 
 _LAST_LINE = "    Enable or disable the reply buffer resize cron job"
 _ADDED = """
@@ -16,7 +21,7 @@ DICT-RESIZING <0|1>
 _NO_SCRIPT = CommandError("ERR DEBUG SCRIPT is not supported by this server")
 
 
-def run_newer(call: Call, argv: list[bytes], older: Handler) -> Reply:
+def _debug(call: Call, argv: list[bytes], older: Handler) -> Reply:
     """Run DEBUG as in Redis 7.4. `older` is its handler in Redis 7.2, and runs all subcommands known there.
 
     DICT-RESIZING 0|1 returns `OK`. Raises an error for DEBUG SCRIPT, because the server does not keep the
@@ -30,3 +35,6 @@ def run_newer(call: Call, argv: list[bytes], older: Handler) -> Reply:
     if name == b"script":
         raise _NO_SCRIPT
     return older(call, argv)
+
+
+debug.since("7.4.0", "DEBUG", wrap=lambda older: partial(_debug, older=older))

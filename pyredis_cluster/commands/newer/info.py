@@ -5,13 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, cast
 
+from pyredis_cluster.commands.info import text_of, wanted_sections
 from pyredis_cluster.commands.info_fields import Fields
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.pubsub import is_subscribed
+from pyredis_cluster.protocol.reply import Reply, Verbatim
 from pyredis_cluster.version import Version, version
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.keyspace.field_expiry import TimedDatabase
+
+info = Additions("server")
 
 _FIELDS_EXPIRE_SINCE = version("7.4")
 
@@ -65,3 +71,14 @@ def with_newer_fields(server: ServerState, fields: Fields) -> Iterator[tuple[str
         for fields_of in added:
             if field in fields_of:
                 yield from fields_of[field](server)
+
+
+@info.since("7.4.0,valkey-8.0.0", "INFO")
+def info_(call: Call, argv: list[bytes]) -> Reply:
+    """INFO with the fields of the emulated version."""
+    server = call.server
+    sections = [
+        (title, with_newer_fields(server, describe(server, facts)))
+        for title, describe, facts in wanted_sections(call, argv)
+    ]
+    return Verbatim(text_of(sections))

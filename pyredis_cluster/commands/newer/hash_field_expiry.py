@@ -7,8 +7,9 @@ from functools import partial
 from typing import Final, cast
 
 from pyredis_cluster.config.events import NOTIFY_HASH
+from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import DENYOOM, FAST, READONLY, WRITE, Category, Group
+from pyredis_cluster.execution.command import DENYOOM, FAST, READONLY, WRITE, Category
 from pyredis_cluster.execution.keyspec import ACCESS, RO, RW, UPDATE, KeyRange
 from pyredis_cluster.keyspace.field_expiry import TimedDatabase
 from pyredis_cluster.keyspace.types.hash import Hash
@@ -17,7 +18,7 @@ from pyredis_cluster.protocol.errors import CommandError, invalid_expire_time
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 
-GROUP: Final = Group("hash", Category.HASH)
+hashes: Final = Additions("hash", Category.HASH)
 
 _LATEST_MS: Final = (1 << 46) - 1
 _NO_FIELD: Final = -2
@@ -48,7 +49,7 @@ _CONDITION = "[NX | XX | GT | LT]"
 _COMPLEXITY = "O(N) where N is the number of specified fields"
 
 _setter = partial(
-    GROUP.command,
+    hashes.command,
     arity=-6,
     flags=WRITE | DENYOOM | FAST,
     keys=KeyRange(1, flags=RW | UPDATE),
@@ -56,7 +57,7 @@ _setter = partial(
     complexity=_COMPLEXITY,
 )
 _getter = partial(
-    GROUP.command,
+    hashes.command,
     arity=-5,
     flags=READONLY | FAST,
     keys=KeyRange(1, flags=RO | ACCESS),
@@ -265,7 +266,7 @@ def _times(call: Call, argv: list[bytes], show: Callable[[int], int]) -> Reply:
     ]
 
 
-@GROUP.command(
+@hashes.command(
     "HPERSIST",
     arity=-5,
     flags=WRITE | FAST,

@@ -1,0 +1,23 @@
+"""What Redis has added to the commands after 7.2, and what Valkey has added since it was forked.
+
+Each module declares its part with an `Additions`, and is found without being listed anywhere. Servers of the
+default version and older ones import none of them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from importlib import import_module
+from pkgutil import walk_packages
+from types import MappingProxyType
+
+from pyredis_cluster.execution.additions import Additions, with_additions
+from pyredis_cluster.execution.command import Command
+from pyredis_cluster.version import Version
+
+
+def newer_commands(commands: Mapping[bytes, Command], of: Version) -> Mapping[bytes, Command]:
+    """The commands of version `of`, given those of the default version."""
+    modules = [import_module(found.name) for found in walk_packages(__path__, f"{__name__}.")]
+    groups = [each for module in modules for each in vars(module).values() if isinstance(each, Additions)]
+    return MappingProxyType(with_additions(commands, dict.fromkeys(groups), of))

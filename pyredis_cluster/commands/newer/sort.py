@@ -1,0 +1,24 @@
+"""SORT and SORT_RO in a cluster accept patterns for keys in the slot of the sorted key."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from pyredis_cluster.commands.sort import run_sort
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.protocol.slots import key_slot
+
+sort = Additions("generic")
+
+
+def _leaves_slot(pattern: bytes, key: bytes) -> bool:
+    """Whether keys that match `pattern` may be in another slot than `key`."""
+    if b"*" not in pattern:
+        return key_slot(pattern) != key_slot(key)
+    before, _, rest = pattern.partition(b"{")
+    tag, closing, _ = rest.partition(b"}")
+    return not closing or not tag or b"*" in before + tag or key_slot(tag) != key_slot(key)
+
+
+sort.since("7.4.0,valkey-8.0.0", "SORT")(partial(run_sort, leaves_slot=_leaves_slot, may_store=True))
+sort.since("7.4.0,valkey-8.0.0", "SORT_RO")(partial(run_sort, leaves_slot=_leaves_slot, may_store=False))
