@@ -53,7 +53,7 @@ def lpush(call: Call, argv: list[bytes]) -> Reply:
     keyspace = db.keyspace
     key = argv[1]
     value = db.values.get(key)
-    if value.__class__ is List and key not in db.expires and keyspace.on_write is None:
+    if type(value) is List and key not in db.expires and keyspace.on_write is None:
         value.lru = keyspace.lru_clock  # marks the list as used now, without a call of `Database.write`
     else:
         value = db.write(key, List)
@@ -88,7 +88,7 @@ def rpush(call: Call, argv: list[bytes]) -> Reply:
     keyspace = db.keyspace
     key = argv[1]
     value = db.values.get(key)
-    if value.__class__ is List and key not in db.expires and keyspace.on_write is None:
+    if type(value) is List and key not in db.expires and keyspace.on_write is None:
         value.lru = keyspace.lru_clock  # marks the list as used now, without a call of `Database.write`
     else:
         value = db.write(key, List)

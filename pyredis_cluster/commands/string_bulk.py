@@ -40,14 +40,14 @@ def mget(call: Call, argv: list[bytes]) -> Reply:
     next(words)
     for key in words:
         value = values.get(key)
-        if value.__class__ is String and is_plain and key not in expires:
+        if type(value) is String and is_plain and key not in expires:
             # Do here what `Database.read` does for a key that exists. This saves a call.
             hits += 1
             value.lru = lru_clock
             append(value.data)
         else:
             value = read_any(key)
-            append(value.data if value.__class__ is String else None)
+            append(value.data if type(value) is String else None)
     keyspace.hits += hits
     return found
 
@@ -110,7 +110,7 @@ def _set_all(call: Call, argv: list[bytes], command: str) -> None:
     next(words)
     for key in words:
         old = values.get(key)
-        if old.__class__ is String and in_place and key not in expires:
+        if type(old) is String and in_place and key not in expires:
             # Like SET, change the existing String object, which is faster than replacing it.
             old.data = next(words)
             old.lru = lru_clock

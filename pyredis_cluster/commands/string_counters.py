@@ -41,7 +41,7 @@ def incr(call: Call, argv: list[bytes]) -> Reply:
     db = call.db
     keyspace = db.keyspace
     value = db.values.get(key)
-    if value.__class__ is not String or key in db.expires or keyspace.observer is not None:
+    if type(value) is not String or key in db.expires or keyspace.observer is not None:
         return _add(call, key, 1)
     # Fast path for short numbers without a sign: the same as `_add`, with fewer calls.
     data = value.data

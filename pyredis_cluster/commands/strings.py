@@ -56,7 +56,20 @@ def get(call: Call, argv: list[bytes]) -> Reply:
 
     The value as a bulk string, nil if the key does not exist.
     """
-    value = call.db.read(argv[1], String)
+    key = argv[1]
+    db = call.db
+    keyspace = call.keyspace
+    found = db.values.get(key)
+    # For the usual hit and miss, do what `db.read` does, without the cost of a call.
+    if type(found) is String:
+        if (key not in db.expires or db.expires[key] >= keyspace.now_ms) and keyspace.touch_lfu is None:
+            keyspace.hits += 1
+            found.lru = keyspace.lru_clock
+            return found.data
+    elif found is None and keyspace.observer is None:
+        keyspace.misses += 1
+        return None
+    value = db.read(key, String)
     return None if value is None else value.data
 
 
@@ -95,11 +108,11 @@ def set_(call: Call, argv: list[bytes]) -> Reply:
         return _set_with_options(call, argv)
     key = argv[1]
     db = call.db
+    keyspace = call.keyspace
     old = db.values.get(key)
-    if old.__class__ is String and key not in db.expires:
+    if type(old) is String and key not in db.expires:
         # Change the String object of the existing key. This is faster than replacing it, which would also
         # update the database's indexes of keys.
-        keyspace = db.keyspace
         if keyspace.on_write is None:
             old.lru = keyspace.lru_clock
         else:
@@ -107,7 +120,10 @@ def set_(call: Call, argv: list[bytes]) -> Reply:
         old.data = argv[2]
     else:
         db.put(key, String(argv[2]))
-    db.changed(key, NOTIFY_STRING, b"set")
+    if keyspace.observer is None:
+        keyspace.dirty += 1
+    else:
+        db.changed(key, NOTIFY_STRING, b"set")
     return OK
 
 

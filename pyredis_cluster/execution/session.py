@@ -32,6 +32,7 @@ from pyredis_cluster.protocol.reply import (
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.acl.user import Check
     from pyredis_cluster.execution.blocking import Blocked
     from pyredis_cluster.execution.interfaces.host import Connection
     from pyredis_cluster.execution.server_state import ServerState
@@ -123,8 +124,7 @@ class Session:
         self.gate = server.gate
         self._bound = (
             self.call,
-            self.out.append,
-            self.out.extend,
+            self.out,
             server.table.fast,
             server.unix_ns,
             server.propagation,
@@ -203,7 +203,7 @@ class Session:
             return
         server = self.server
         keyspace = server.keyspace
-        call, append, extend, entries, unix_ns, propagation, record = self._bound
+        call, out, entries, unix_ns, propagation, record = self._bound
         # Do what `ServerState.update_time` does, without the cost of a call. This clock reading is also the
         # start of the first command. If the system clock is changed, one measured time is wrong, but reading
         # a second clock would slow down every batch.
@@ -218,17 +218,27 @@ class Session:
         last: Entry | None = None
         running: Entry | None = None
         run = 0
+        # Pipelines often repeat a command. `entry` is looked up only if the name or the length differs
+        # from the request before. It is None if the request needs `gate.py`.
+        entry: Entry | None = None
+        permits: Check | None = None
+        name, count = b"", 0
         waiting = self._waiting = iter(requests)
         for argv in waiting:
-            entry: Entry | None
-            try:
-                entry = entries[argv[0]]
-            except KeyError:
-                entry = None
+            if len(argv) != count or argv[0] != name:
+                name, count = argv[0], len(argv)
+                entry, permits = entries.get(name), None
+                if entry is not None and count != (arity := entry.arity) and not 0 < -arity <= count:
+                    entry = None
             if (
                 entry is None
-                or ((count := len(argv)) != entry.arity and (entry.arity > 0 or count < -entry.arity))
-                or (self.gate and (self.gate != gate.GATE_RESTRICTED or not self.user.checks[entry](argv)))
+                or (
+                    self.gate
+                    and (
+                        self.gate != gate.GATE_RESTRICTED
+                        or not (permits or (permits := self.user.checks[entry]))(argv)
+                    )
+                )
                 or (
                     served is not None
                     and (mode := entry.key_mode)
@@ -251,6 +261,7 @@ class Session:
                     self._postpone([argv, *waiting])
                     break
                 self.execute_gated(argv)
+                count = 0
                 started_ns = unix_ns()
                 continue
             if entry is not running:
@@ -266,40 +277,43 @@ class Session:
                         server.account(self, last, self.running_argv, elapsed_ns, run)
                     started_ns = finished_ns
                 last = entry
+                handler = entry.handler
                 running = entry if entry.is_brief else None
                 run = 0
             run += 1
             self.running_argv = argv
             try:
-                reply = entry.handler(call, argv)
+                reply = handler(call, argv)
             except CommandError as error:
                 reply = error
             kind = type(reply)
             if kind is bytes:
                 size = len(reply)
                 if size < 1024:
-                    extend((BULK_HEADER[size], reply, b"\r\n"))
+                    out.append(BULK_HEADER[size])
+                    out.append(reply)
+                    out.append(b"\r\n")
                 else:
-                    extend((b"$%d\r\n" % size, reply, b"\r\n"))
+                    out += (b"$%d\r\n" % size, reply, b"\r\n")
                     output_bytes += size
             elif kind is Status:
-                append(reply.wire)
+                out.append(reply.wire)
             elif kind is int:
-                append(INTEGER_WIRE[reply] if 0 <= reply < 1024 else b":%d\r\n" % reply)
+                out.append(INTEGER_WIRE[reply] if 0 <= reply < 1024 else b":%d\r\n" % reply)
             elif reply is None:
-                append(b"$-1\r\n" if self.resp == 2 else b"_\r\n")
+                out.append(b"$-1\r\n" if self.resp == 2 else b"_\r\n")
             elif kind is list and not reply:
-                append(b"*0\r\n")
+                out.append(b"*0\r\n")
             elif kind is Raw:
-                append(reply.wire)
+                out.append(reply.wire)
                 output_bytes += len(reply.wire)
             else:
                 if kind is CommandError:
                     server.count_error(entry, reply)
-                pieces = len(self.out)
-                encode_into(append, reply, self.resp)
-                if len(self.out) - pieces > 64 or (len(self.out) > pieces and len(self.out[-1]) > 1024):
-                    output_bytes += sum(map(len, self.out[pieces:]))
+                pieces = len(out)
+                encode_into(out.append, reply, self.resp)
+                if len(out) - pieces > 64 or (len(out) > pieces and len(out[-1]) > 1024):
+                    output_bytes += sum(map(len, out[pieces:]))
             if unsettled := keyspace.unsettled:
                 if unsettled != RECORDING:
                     server.settle(call.db.index, argv)
@@ -310,7 +324,7 @@ class Session:
                         record(argv)
                     else:
                         propagation.record(call.db.index, argv)
-            if output_bytes > _OUTPUT_PAUSE_BYTES:
+            if output_bytes and output_bytes > _OUTPUT_PAUSE_BYTES:
                 self._postpone(list(waiting))
                 break
         if last is not None:

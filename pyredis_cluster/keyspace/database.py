@@ -81,7 +81,7 @@ class Database:
             value.lru = keyspace.lru_clock
         else:
             value.lru = keyspace.touch_lfu(value.lru)
-        if value.__class__ is not kind:
+        if type(value) is not kind:
             return value.seen_as(kind, self, key)
         return value
 
@@ -109,7 +109,7 @@ class Database:
             value.lru = keyspace.lru_clock
         else:
             keyspace.on_write(self, key, value)
-        if value.__class__ is not kind:
+        if type(value) is not kind:
             return value.seen_as(kind, self, key, is_write=True)
         return value
 

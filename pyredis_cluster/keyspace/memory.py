@@ -60,7 +60,7 @@ class MemoryLedger:
         value = db.values.get(key)
         if value is None:
             return
-        if value.__class__ is not String and not self._is_time_to_measure(db, key, len(value)):
+        if type(value) is not String and not self._is_time_to_measure(db, key, len(value)):
             return
         size = key_bytes(db, key, value)
         self.total += size - db.sizes.get(key, 0)

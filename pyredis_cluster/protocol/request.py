@@ -21,7 +21,8 @@ The result is certain under these conditions:
 from __future__ import annotations
 
 import re
-from itertools import chain
+from functools import reduce
+from operator import iadd
 
 import hiredis
 
@@ -365,7 +366,7 @@ class RequestParser:
         try:
             reader.feed(data)
             requests = list(iter(reader.gets, _INCOMPLETE))
-            b"".join(chain.from_iterable(requests))
+            b"".join(reduce(iadd, requests, []))
             if is_plain or (set(map(type, requests)) == _LISTS and _is_canonical(data, requests)):
                 # `requests` ends before the first empty request, because that is equal to _INCOMPLETE. If
                 # hiredis then still has data, some requests are missing, and the result must not be used.
