@@ -27,7 +27,7 @@ _ARGUMENT_COUNTS = {b"get": 2, b"set": 3, b"incrby": 3, b"overflow": 1}
 _OVERFLOWS = frozenset((b"wrap", b"sat", b"fail"))
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, eq=False, repr=False)
 class _Operation:
     """One GET, SET or INCRBY of a BITFIELD request. `number` is the new value or the increment."""
 

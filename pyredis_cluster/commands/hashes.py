@@ -8,7 +8,6 @@ from pyredis_cluster.execution.command import DENYOOM, FAST, READONLY, WRITE, Ca
 from pyredis_cluster.execution.keyspec import ACCESS, DELETE, INSERT, RO, RW, UPDATE, KeyRange
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.protocol.errors import OVERFLOW, CommandError, wrong_arity
-from pyredis_cluster.protocol.long_double import add, format_long_double, long_double
 from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer
 from pyredis_cluster.protocol.reply import OK, Reply
 
@@ -355,6 +354,8 @@ def hincrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     The new value as a bulk string. Propagated as HSET, so that replicas need not compute it. Raises an error
     unless the old value and the increment are floats and their sum is finite.
     """
+    from pyredis_cluster.protocol.long_double import add, format_long_double, long_double
+
     increment = long_double(argv[3])
     if isinstance(increment, float):
         raise _INCREMENT_NOT_FINITE

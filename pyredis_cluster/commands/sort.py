@@ -51,7 +51,7 @@ _STORE_KEY = KeyUnknown(
 )
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False, repr=False)
 class _Options:
     by: SortPattern | None = None
     is_sorted: bool = True

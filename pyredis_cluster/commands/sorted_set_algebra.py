@@ -61,7 +61,7 @@ def _max(left: float, right: float) -> float:
 _AGGREGATES: dict[bytes, _Aggregate] = {b"sum": _sum, b"min": _min, b"max": _max}
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False, repr=False)
 class _Source:
     """One of the sets to combine, with the weight for its scores.
 
@@ -73,7 +73,7 @@ class _Source:
     weight: float = 1.0
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False, repr=False)
 class _Operands:
     """The parsed arguments of ZUNION, ZINTER, ZDIFF or a similar command."""
 

@@ -46,7 +46,7 @@ _PARSERS: dict[bytes, Callable[[bytes, bytes], EntryRange]] = {
 }
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False, repr=False)
 class _Query:
     """The range and the options that a ZRANGE command requests."""
 

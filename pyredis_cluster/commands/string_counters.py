@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from fractions import Fraction
-
 from pyredis_cluster.commands.strings import strings
 from pyredis_cluster.config.events import NOTIFY_STRING
 from pyredis_cluster.execution.call import Call
@@ -11,14 +9,11 @@ from pyredis_cluster.execution.command import DENYOOM, FAST, WRITE
 from pyredis_cluster.execution.keyspec import ACCESS, RW, UPDATE, KeyRange
 from pyredis_cluster.keyspace.types.string import PlainText, String
 from pyredis_cluster.protocol.errors import NOT_AN_INTEGER, OVERFLOW, CommandError
-from pyredis_cluster.protocol.long_double import add as add_long_doubles
-from pyredis_cluster.protocol.long_double import format_long_double, long_double
 from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer
 from pyredis_cluster.protocol.reply import Reply
 
 _DECREMENT_OVERFLOW = CommandError("ERR decrement would overflow")
 _NOT_FINITE = CommandError("ERR increment would produce NaN or Infinity")
-_ZERO = Fraction(0)
 _ZERO_DIGIT = ord("0")
 _KEY = KeyRange(1, flags=RW | ACCESS | UPDATE)
 _FLAGS = WRITE | DENYOOM | FAST
@@ -144,10 +139,13 @@ def incrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     The new value as a bulk string. Raises an error unless the old value and the increment are floats and
     their sum is finite.
     """
+    from pyredis_cluster.protocol.long_double import add as add_long_doubles
+    from pyredis_cluster.protocol.long_double import format_long_double, long_double
+
     key = argv[1]
     db = call.db
     value = db.write(key, String)
-    old = long_double(bytes(value.data)) if value is not None else _ZERO
+    old = long_double(bytes(value.data) if value is not None else b"0")
     increment = long_double(argv[2])
     total = add_long_doubles(old, increment)
     if total is None:

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import Flag, auto
+from functools import cache
 from typing import TYPE_CHECKING, TypeVar
 
 from pyredis_cluster.execution.keyspec import KeyFlag, KeySpec, are_movable, legacy_range
@@ -334,13 +335,13 @@ class Group:
         specs = (keys,) if isinstance(keys, KeySpec) else tuple(keys)
         parent_name, _, subname = name.lower().partition(" ")
         # A command that only has subcommands does not get the category of its group. Its subcommands do.
-        own = self.category if handler is not None else Category(0)
+        own = self.category if handler is not None else None
         command = Command(
             name=f"{parent_name}|{subname}" if subname else parent_name,
             handler=handler,
             arity=arity,
             flags=flags,
-            categories=_implied_categories(flags) | own | (categories or Category(0)),
+            categories=_all_categories(flags, own, categories),
             keys=specs,
             since=since,
             group=self.name,
@@ -366,8 +367,12 @@ class Group:
         siblings[key] = command
 
 
-def _implied_categories(flags: CommandFlag) -> Category:
+@cache
+def _all_categories(flags: CommandFlag, *declared: Category | None) -> Category:
+    """The declared categories, and those that follow from the flags."""
     implied = Category.FAST if FAST in flags else Category.SLOW
+    for category in filter(None, declared):
+        implied |= category
     if WRITE in flags:
         implied |= Category.WRITE
     if READONLY in flags and RUNS_COMMANDS not in flags:

@@ -177,14 +177,13 @@ def _without(reply: Reply, names: Container[str]) -> Reply:
 
 def reworded(pattern: str, former: str) -> Callable[[Handler], Handler]:
     """Make a wrapper for handlers that replaces matches of the regex `pattern` in error texts by `former`."""
-    wanted, instead = re.compile(pattern.encode()), former.encode()
 
     def wrap(handler: Handler) -> Handler:
         def run(call: Call, argv: list[bytes]) -> Reply:
             try:
                 return handler(call, argv)
             except CommandError as error:
-                raise CommandError(wanted.sub(instead, error.message)) from None
+                raise CommandError(re.sub(pattern.encode(), former.encode(), error.message)) from None
 
         return run
 

@@ -14,6 +14,7 @@ KEYLESS = 0
 ONE_KEY = 1
 """Exactly one key, at argument 1. `Session.execute` checks its slot itself, which is faster."""
 OTHER_KEYS = 2
+_KEY_SLICES = {KEYLESS: None, ONE_KEY: slice(1, 2, 1)}
 
 _MAX_SPELLINGS = 4096
 
@@ -47,7 +48,7 @@ class Entry:
         self.arity = command.arity
         self.handler: Handler = command.handler or _container_without_subcommand
         self.key_mode = _key_mode(command)
-        self.key_slice = _key_slice(command)
+        self.key_slice = _key_slice(command) if self.key_mode == OTHER_KEYS else _KEY_SLICES[self.key_mode]
         # `Session.execute` reads the clock only once for consecutive calls of a brief command.
         self.is_brief = FAST in command.flags or command.docs.complexity == "O(1)"
         self.subcommands = {name: Entry(sub) for name, sub in command.subcommands.items()}

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from fractions import Fraction
 from math import ceil
 
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.long_double import long_double
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 
 _NOT_A_FLOAT = CommandError("ERR timeout is not a float or out of range")
@@ -21,10 +19,12 @@ def parse_seconds(text: bytes, now_ms: int) -> int:
     Raises CommandError if it is negative or not a number, or if the time at which it ends does not fit into
     64 bits.
     """
-    if text == b"0":
-        return 0
+    if len(text) < 10 and text.isdigit():
+        return 1000 * int(text)
+    from pyredis_cluster.protocol.long_double import long_double
+
     seconds = long_double(text, _NOT_A_FLOAT)
-    if not isinstance(seconds, Fraction):
+    if isinstance(seconds, float):
         raise _OUT_OF_RANGE if seconds > 0 else _NEGATIVE
     exact = seconds * 1000
     # Redis multiplies with a precision of 64 bits, which turns a product just above an integer into that

@@ -29,7 +29,7 @@ _FLOAT = re.compile(
 )
 _INFINITY = re.compile(rb"[+-]?inf(?:inity)?", re.I)
 _NONZERO_DIGIT = re.compile(rb"[+-]?(?:0x[^p]*[1-9a-f]|[0-9.]*[1-9])", re.I)
-_HEX_FLOAT = re.compile(rb"[+-]?0x(?:[0-9a-f]+\.?[0-9a-f]*|\.[0-9a-f]+)(?:p[+-]?[0-9]+)?", re.I)
+_HEX_FLOAT = rb"(?i)[+-]?0x(?:[0-9a-f]+\.?[0-9a-f]*|\.[0-9a-f]+)(?:p[+-]?[0-9]+)?"
 
 
 def integer_or_none(text: bytes) -> int | None:
@@ -81,7 +81,7 @@ def float_of_any_size(text: bytes) -> float | None:
     """
     if _FLOAT.fullmatch(text) is not None:
         return float(text)
-    if _HEX_FLOAT.fullmatch(text) is not None:
+    if re.fullmatch(_HEX_FLOAT, text) is not None:
         try:
             return float.fromhex(text.decode("ascii"))
         except OverflowError:

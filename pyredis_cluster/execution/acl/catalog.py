@@ -7,7 +7,7 @@ of all future commands are set, too: that is how Redis tells `+@all` from a list
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from pyredis_cluster.execution.acl.errors import UnknownNameError
@@ -31,8 +31,7 @@ ABSENT: Final[Mapping[str, Category]] = {
 """Commands of Redis 7.2 that this server may lack. Rules can name them, so that all ACL files are valid."""
 
 
-@dataclass(frozen=True, slots=True)
-class NamedCommand:
+class NamedCommand(NamedTuple):
     """A command or subcommand that ACL rules can name. `bits` stands for it and all its subcommands."""
 
     name: bytes
@@ -75,8 +74,13 @@ class Catalog:
                 containers.update([parent] if subname else ())
                 self._categories.setdefault(text.encode(), categories)
         self._bits = {name: 1 << place for place, name in enumerate(self._categories)}
-        self._commands = {name: self._named(name, name in containers) for name in self._categories}
+        self._containers = containers
         self._members: dict[Category, CommandSet] = {}
+
+    @cached_property
+    def _commands(self) -> dict[bytes, NamedCommand]:
+        """All commands by name. Most servers never get a rule that needs them."""
+        return {name: self._named(name, name in self._containers) for name in self._categories}
 
     def _named(self, name: bytes, has_subcommands: bool) -> NamedCommand:
         bits = self._bits[name]

@@ -7,8 +7,6 @@ from collections.abc import Iterable, Iterator
 from math import inf, nextafter
 from typing import Any, Protocol, Self, overload
 
-from sortedcontainers import SortedList
-
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.scan_index import ScanIndex
 from pyredis_cluster.keyspace.types.lex_range import LexRange
@@ -179,7 +177,7 @@ class SortedSet(Value):
         if self._index is not None:
             self._index.add(member)
         if len(scores) > _PLAIN_MAX and type(order) is _PlainOrder:
-            self._order = SortedList(order)
+            self._order = _large_order(order)
 
     def change(self, member: bytes, score: float) -> None:
         """Change the score of an existing member."""
@@ -323,6 +321,13 @@ def _score_bytes(score: float) -> int:
 
 def _ordered(entries: Iterable[Entry], count: int) -> _Order:
     if count > _PLAIN_MAX:
-        order: _Order = SortedList(entries)
+        order: _Order = _large_order(entries)
         return order
     return _PlainOrder(sorted(entries))
+
+
+def _large_order(entries: Iterable[Entry]) -> _Order:
+    from sortedcontainers import SortedList
+
+    order: _Order = SortedList(entries)
+    return order

@@ -7,19 +7,23 @@ Source: crc64.c of Redis 7.2.
 
 from __future__ import annotations
 
-from typing import Final, Protocol
-
-import crcmod
+from collections.abc import Callable
+from functools import cache
 
 from pyredis_cluster.persistence.rdb.opcodes import CHECKSUM_POLYNOMIAL
 
 
-class _Checksum(Protocol):
-    def __call__(self, data: bytes | bytearray | memoryview, crc: int = 0) -> int: ...
+def crc64(data: bytes | bytearray | memoryview, crc: int = 0) -> int:
+    """The checksum of `data`. To continue a checksum, pass the previous result as `crc`.
+
+    It takes 2 ns per byte and 0.3 µs per call, so call it with large pieces.
+    """
+    return _function()(data, crc)
 
 
-crc64: Final[_Checksum] = crcmod.mkCrcFun(CHECKSUM_POLYNOMIAL, initCrc=0, rev=True, xorOut=0)
-"""The checksum of `data`. To continue a checksum, pass the previous result as `crc`.
+@cache
+def _function() -> Callable[..., int]:
+    """Make the checksum function at its first use, because that takes milliseconds."""
+    import crcmod
 
-It takes 2 ns per byte and 0.2 µs per call, so call it with large pieces.
-"""
+    return crcmod.mkCrcFun(CHECKSUM_POLYNOMIAL, initCrc=0, rev=True, xorOut=0)
