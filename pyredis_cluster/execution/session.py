@@ -32,7 +32,7 @@ from pyredis_cluster.protocol.reply import (
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
-    from pyredis_cluster.execution.acl.user import Check
+    from pyredis_cluster.execution.acl.permissions import Check
     from pyredis_cluster.execution.blocking import Blocked
     from pyredis_cluster.execution.interfaces.host import Connection
     from pyredis_cluster.execution.server_state import ServerState
