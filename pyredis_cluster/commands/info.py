@@ -87,12 +87,15 @@ def _is_of(field: str, names: frozenset[str]) -> bool:
     return field in names or field.startswith("listener")
 
 
+def wanted_names(argv: list[bytes]) -> set[str]:
+    """The arguments of INFO in lower case, and the sections for which groups such as `all` stand."""
+    names = {word.decode("utf-8", "replace").lower() for word in argv[1:]} or {"default"}
+    return names.union(*(_GROUPS.get(name, ()) for name in names))
+
+
 def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
     """For each section that a request of INFO names: its title, its function, and facts about the process."""
-    wanted: set[str] = set()
-    for word in argv[1:] or (b"default",):
-        name = word.decode("utf-8", "replace").lower()
-        wanted |= _GROUPS.get(name, {name})
+    wanted = wanted_names(argv)
     facts = call.server.host.information()
     for title, describe in SECTIONS.items():
         if title.lower() in wanted:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pyredis_cluster.config.directives import NAMES
+from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.kinds import YesNo
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 
@@ -108,7 +108,7 @@ class _Reader:
             return b'""'
         if argument.lower() == "--sentinel":
             return b""
-        directive = NAMES.get(name)
+        directive = find(_encoded(name))
         return b"yes" if directive is not None and isinstance(directive.kind, YesNo) else None
 
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from pyredis_cluster.config.announcing import AnnounceRule
 from pyredis_cluster.config.directive import Directive
-from pyredis_cluster.config.directives import DIRECTIVES, NAMES, names_of
+from pyredis_cluster.config.directives import DIRECTIVES, directives_of, names_of
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.specials import OutputLimit, SavePoint
 from pyredis_cluster.protocol.errors import CommandError
@@ -115,7 +115,16 @@ class Config:
         made.renamed_commands = list(self.renamed_commands)
         return made
 
+    @property
+    def directives(self) -> Mapping[str, Directive]:
+        """The declarations of all directives that have a value here, by name."""
+        return directives_of(self.version)
+
     # Methods that read values
+    def has(self, name: str) -> bool:
+        """Whether the directive has a value. Those after 7.2 have one only in the versions that know them."""
+        return name in self.directives
+
     def flag(self, name: str) -> bool:
         """The value of a yes/no directive."""
         return self._typed(name, bool)
@@ -208,7 +217,7 @@ class Config:
 
     def shown(self, name: str) -> bytes:
         """The value of any directive, as CONFIG GET shows it."""
-        return DIRECTIVES[name].kind.show(self._values[name])
+        return self.directives[name].kind.show(self._values[name])
 
     def is_set(self, name: str) -> bool:
         """Whether a file, the command line or CONFIG SET has given the directive a value."""
@@ -216,7 +225,7 @@ class Config:
 
     def default(self, name: str) -> object:
         """The default value of a directive in the emulated Redis version."""
-        return DIRECTIVES[name].default_of(self.version)
+        return self.directives[name].default_of(self.version)
 
     @property
     def mode(self) -> str:
@@ -239,7 +248,7 @@ class Config:
         The hook reads the new value from this object. If it raises `ApplyError`, all old values are restored,
         the hooks are called again, and the client gets the message.
         """
-        if name not in DIRECTIVES:
+        if name not in self._values:
             raise KeyError(name)
         self._hooks.setdefault(name, []).append(hook)
 
@@ -250,7 +259,7 @@ class Config:
         returns. If a hook of `on_change` raises an exception, the old value is restored, and the caller gets
         the exception.
         """
-        if type(value) is not type(self._values[name]) and DIRECTIVES[name].default is not None:
+        if type(value) is not type(self._values[name]) and self.directives[name].default is not None:
             raise TypeError(f"{name}: {value!r}")
         self._commit({name: value})
 
@@ -272,9 +281,10 @@ class Config:
         `is_loading` whether the server is loading data.
         """
         names = self._names_to_set(pairs, is_local, is_loading)
+        known = names_of(self.version)
         staged: dict[str, Any] = {}
         for name, (_, text) in zip(names, pairs, strict=True):
-            directive = NAMES[name]
+            directive = known[name]
             current = staged.get(directive.name, self._values[directive.name])
             words = (text.split(b" ") if text else []) if directive.kind.multi else [text]
             try:
@@ -285,7 +295,7 @@ class Config:
         try:
             self._commit(staged)
         except _NotAppliedError as error:
-            written = next(name for name in names if NAMES[name].name == error.name)
+            written = next(name for name in names if known[name].name == error.name)
             raise _failed(written, error.reason) from None
 
     def get_matching(self, patterns: Iterable[bytes]) -> list[tuple[bytes, bytes]]:
@@ -305,7 +315,7 @@ class Config:
             for name, directive in names.items():
                 if not directive.is_hidden(self.version) and matches(name.encode()):
                     found.setdefault(name, name.encode())
-        return [(shown, self.shown(NAMES[name].name)) for name, shown in found.items()]
+        return [(shown, self.shown(names[name].name)) for name, shown in found.items()]
 
     def _typed(self, name: str, kind: type[V]) -> V:
         value = self._values[name]
@@ -364,7 +374,7 @@ class Config:
         old = {name: values[name] for name in staged}
         hooks: dict[Hook, str] = {}
         for name, value in staged.items():
-            if value != old[name] or DIRECTIVES[name].always_applied:
+            if value != old[name] or self.directives[name].always_applied:
                 for hook in self._hooks.get(name, ()):
                     hooks.setdefault(hook, name)
         values.update(staged)
@@ -387,8 +397,8 @@ class Config:
     def _become(self, of: Version) -> None:
         """Emulate Redis version `of`. Directives that are not set get the defaults of that version."""
         self.version = of
-        for name, directive in DIRECTIVES.items():
-            if (directive.before or directive.later) and name not in self._told:
+        for name, directive in self.directives.items():
+            if name != "dir" and name not in self._told:
                 self._values[name] = directive.default_of(of)
 
     def _undo(self, old: Mapping[str, Any], hooks: Iterable[Hook]) -> None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from functools import cache
 from types import MappingProxyType
 
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.tables import data, kept, persistence, replication, serving, tls
-from pyredis_cluster.version import DEFAULT, Version
+from pyredis_cluster.version import DEFAULT, RELEASES, Version
 
 SECTIONS: Mapping[str, tuple[Directive, ...]] = MappingProxyType(
     {
@@ -34,18 +34,39 @@ SECTIONS: Mapping[str, tuple[Directive, ...]] = MappingProxyType(
 DIRECTIVES: Mapping[str, Directive] = MappingProxyType(
     {directive.name: directive for section in SECTIONS.values() for directive in section}
 )
-"""All directives by name."""
+"""The directives of the default version by name."""
 
-NAMES: Mapping[str, Directive] = MappingProxyType(
-    dict(DIRECTIVES) | {entry.alias: entry for entry in DIRECTIVES.values() if entry.alias}
-)
-"""All directives by name and by alias."""
+
+def _by_names(directives: Collection[Directive]) -> dict[str, Directive]:
+    return {each.name: each for each in directives} | {each.alias: each for each in directives if each.alias}
+
+
+NAMES: Mapping[str, Directive] = MappingProxyType(_by_names(DIRECTIVES.values()))
+"""The directives of the default version by name and by alias."""
+
+
+@cache
+def directives_of(of: Version) -> Mapping[str, Directive]:
+    """The directives for which a server of version `of` has values, by name."""
+    if of <= DEFAULT:
+        return DIRECTIVES
+    from pyredis_cluster.config.tables.newer import with_newer
+
+    return MappingProxyType(with_newer(DIRECTIVES, of))
 
 
 @cache
 def names_of(of: Version) -> Mapping[str, Directive]:
     """The directives by the names and aliases that CONFIG accepts in version `of`."""
-    return MappingProxyType({name: entry for name, entry in NAMES.items() if entry.is_known(name, of)})
+    names = _by_names(directives_of(of).values())
+    return MappingProxyType({name: entry for name, entry in names.items() if entry.is_known(name, of)})
+
+
+@cache
+def newer_names() -> Mapping[str, Directive]:
+    """The directives that any version after the default one adds or changes, by name and by alias."""
+    every = [each for of in RELEASES for each in directives_of(of).values()]
+    return MappingProxyType(_by_names([each for each in every if each is not DIRECTIVES.get(each.name)]))
 
 
 IGNORED = frozenset({"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands"})
@@ -59,8 +80,11 @@ if len(DIRECTIVES) != sum(map(len, SECTIONS.values())) or not NAMES.keys().isdis
 
 
 def find(name: bytes) -> Directive | None:
-    """The directive with this name or alias; None if there is none. Upper and lower case are equal."""
-    return NAMES.get(name.decode("utf-8", "replace").lower())
+    """The directive of any version with this name or alias, or None. Upper and lower case are equal."""
+    text = name.decode("utf-8", "replace").lower()
+    if text in FILE_ONLY or text in IGNORED:
+        return None
+    return NAMES.get(text) or newer_names().get(text)
 
 
 def similar_name(name: str, others: Iterable[str] = ()) -> str:

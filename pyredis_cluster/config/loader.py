@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.config import ChangeDirectory, Config, JoinPath, SentinelLine, join_directory
 from pyredis_cluster.config.directive import Directive
-from pyredis_cluster.config.directives import IGNORED, find, similar_name
+from pyredis_cluster.config.directives import IGNORED, find, names_of, newer_names, similar_name
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, odd_characters, plain_line
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
@@ -232,9 +232,10 @@ class _Loader:
         between versions. Raises `ConfigFileError` for a wrong value, and for a directive that the emulated
         version lacks.
         """
-        for directive, words, line in self._versioned:
+        for _, words, line in self._versioned:
             try:
-                if not directive.is_known(_name(words), self._config.version):
+                directive = names_of(self._config.version).get(_name(words))
+                if directive is None:
                     raise BadValue(_BAD_DIRECTIVE)
                 self._set(directive, words[1:])
             except BadValue as error:
@@ -274,19 +275,31 @@ class _Loader:
         if not words or words[0].startswith(b"#"):
             return
         directive = find(words[0])
-        if directive is not None and (
-            directive.later_kind is not None or not directive.is_known(_name(words), DEFAULT)
-        ):
-            self._versioned.append((directive, words, line))
-            return
         if directive is not None:
-            self._set(directive, words[1:])
+            if not self._set_at_once(directive, words):
+                self._versioned.append((directive, words, line))
             if directive.sensitive:
                 self._warn_of_odd_characters(words, line)
             return
         name = _name(words)
         if name not in IGNORED or len(words) != 2:
             self._take_special(name, words, line)
+
+    def _set_at_once(self, directive: Directive, words: list[bytes]) -> bool:
+        """Apply a line, or return False if it has to wait until the emulated version is certain."""
+        if (
+            directive.later_kind is not None
+            or _name(words) not in names_of(DEFAULT)
+            or any(waiting.name == directive.name for waiting, _, _ in self._versioned)
+        ):
+            return False
+        try:
+            self._set(directive, words[1:])
+        except BadValue:
+            if directive.name not in newer_names():
+                raise
+            return False
+        return True
 
     def _warn_of_odd_characters(self, words: list[bytes], line: SourceLine) -> None:
         value = b" ".join(words[1:])

@@ -13,7 +13,7 @@ import contextlib
 from collections.abc import Iterable, Sequence
 
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.config.directives import DIRECTIVES, FILE_ONLY, find
+from pyredis_cluster.config.directives import FILE_ONLY, find
 from pyredis_cluster.config.kinds import Line
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, plain_line
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
@@ -42,7 +42,7 @@ def rewritten(
     comments that begin with `# ???`.
     """
     page = _Page(old_text, is_sentinel=config.is_sentinel)
-    for name, directive in DIRECTIVES.items():
+    for name, directive in config.directives.items():
         value = config.value(name)
         lines = directive.kind.rewritten(name.encode(), value, config.default(name))
         if name == "save" and config.is_sentinel:

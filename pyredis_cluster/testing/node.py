@@ -13,7 +13,6 @@ from urllib.parse import quote
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.config.directives import DIRECTIVES
 from pyredis_cluster.server.log import FileWriter, Log
 from pyredis_cluster.server.net.network import Network
 from pyredis_cluster.server.server import Server as RunningServer
@@ -211,7 +210,7 @@ class Node:
             raise RuntimeError(f"the server on {self.address} is running")
         config = self._configured()
         refuse_process_directives(config)
-        self._settings = {name: config.value(name) for name in DIRECTIVES}
+        self._settings = {name: config.value(name) for name in config.directives}
         log_file = config.text("logfile")
         self._log_file = FileWriter(os.path.join(self._directory, log_file)) if log_file else None
         surroundings = self._surroundings

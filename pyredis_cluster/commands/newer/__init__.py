@@ -10,14 +10,22 @@ from collections.abc import Mapping
 from importlib import import_module
 from pkgutil import walk_packages
 from types import MappingProxyType
+from typing import TypeVar
 
 from pyredis_cluster.execution.additions import Additions, with_additions
 from pyredis_cluster.execution.command import Command
 from pyredis_cluster.version import Version
 
+T = TypeVar("T")
+
 
 def newer_commands(commands: Mapping[bytes, Command], of: Version) -> Mapping[bytes, Command]:
     """The commands of version `of`, given those of the default version."""
+    return MappingProxyType(with_additions(commands, declared(Additions), of))
+
+
+def declared(kind: type[T]) -> list[T]:
+    """All objects of this type at the top level of the modules of this package."""
     modules = [import_module(found.name) for found in walk_packages(__path__, f"{__name__}.")]
-    groups = [each for module in modules for each in vars(module).values() if isinstance(each, Additions)]
-    return MappingProxyType(with_additions(commands, dict.fromkeys(groups), of))
+    found = [each for module in modules for each in vars(module).values() if isinstance(each, kind)]
+    return list(dict.fromkeys(found))

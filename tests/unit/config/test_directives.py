@@ -27,7 +27,7 @@ def names_in_code() -> set[str]:
     """All string constants of the package, except for those in the tables of directives."""
     found: set[str] = set()
     for path in ROOT.rglob("*.py"):
-        if path.parent != ROOT / "config" / "tables":
+        if not path.is_relative_to(ROOT / "config" / "tables"):
             for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
                 if isinstance(node, ast.Constant) and isinstance(node.value, str):
                     found.add(node.value)

@@ -1,0 +1,108 @@
+"""Declares what versions after the default one have added to INFO. Any module of this package may do so:
+
+    info = InfoAdditions()
+
+    @info.after("evicted_clients", "7.4.0,valkey-8.0.0")
+    def _evicted_scripts(server: ServerState) -> Fields:
+        yield "evicted_scripts", server.statistics.evicted_scripts
+
+New fields can follow other new fields. Of several additions after one field, the newest comes first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from pyredis_cluster.commands.info_fields import Fields
+from pyredis_cluster.version import Version, first_release, has, version
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+
+NewFields = Callable[["ServerState"], Fields]
+Edit = Callable[["ServerState", Fields], Fields]
+"""Takes all fields of a section, and returns the fields to show."""
+F = TypeVar("F")
+
+
+class NewSection(NamedTuple):
+    """A section that follows the one with the title `after`. `groups` are arguments of INFO that show it."""
+
+    title: str
+    after: str
+    groups: tuple[str, ...]
+    fields: NewFields
+
+
+@dataclass(slots=True)
+class Layout:
+    """All additions to the INFO of one version."""
+
+    following: dict[str, list[NewFields]] = field(default_factory=dict)
+    """By the name of the field that they follow."""
+    edits: dict[str, list[Edit]] = field(default_factory=dict)
+    """By the title of their section."""
+    sections: list[NewSection] = field(default_factory=list)
+
+    def extended(self, server: ServerState, title: str, fields: Fields) -> Fields:
+        """The fields of the section `title` with all additions."""
+        fields = self._with_following(server, fields)
+        for edit in self.edits.get(title, ()):
+            fields = edit(server, fields)
+        return fields
+
+    def _with_following(self, server: ServerState, fields: Fields) -> Fields:
+        for name, value in fields:
+            yield name, value
+            for new_fields in reversed(self.following.get(name, ())):
+                yield from self._with_following(server, new_fields(server))
+
+
+class InfoAdditions:
+    """Additions to INFO about one subject. Its decorators can be stacked, for several places or releases."""
+
+    def __init__(self) -> None:
+        self.steps: list[tuple[str, Callable[[Layout], None]]] = []
+
+    def after(self, name: str, since: str) -> Callable[[NewFields], NewFields]:
+        """Declare fields that follow the field `name`, from the releases in `since` on."""
+        return self._declare(since, lambda layout, new: layout.following.setdefault(name, []).append(new))
+
+    def zeros(self, name: str, since: str, *names: str) -> None:
+        """Declare counters that follow the field `name`, and count things that never happen here."""
+        self.after(name, since)(lambda server: dict.fromkeys(names, 0).items())
+
+    def edit(self, title: str, since: str) -> Callable[[Edit], Edit]:
+        """Declare a function that changes a section in any way, once it has all fields from `after`."""
+        return self._declare(since, lambda layout, edit: layout.edits.setdefault(title, []).append(edit))
+
+    def section(
+        self,
+        title: str,
+        since: str,
+        *,
+        after: str,
+        groups: tuple[str, ...] = ("default", "all", "everything"),
+    ) -> Callable[[NewFields], NewFields]:
+        """Declare a section. `NewSection` describes the arguments."""
+        return self._declare(
+            since, lambda layout, fields: layout.sections.append(NewSection(title, after, groups, fields))
+        )
+
+    def _declare(self, since: str, add: Callable[[Layout, F], None]) -> Callable[[F], F]:
+        def decorate(function: F) -> F:
+            self.steps.append((since, lambda layout: add(layout, function)))
+            return function
+
+        return decorate
+
+
+def layout_of(additions: Iterable[InfoAdditions], of: Version) -> Layout:
+    """Collect the additions that version `of` has, the oldest first."""
+    steps = [(since, step) for each in additions for since, step in each.steps if has(of, since)]
+    layout = Layout()
+    for _, step in sorted(steps, key=lambda pair: version(first_release(of, pair[0]))):
+        step(layout)
+    return layout
