@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import shutil
 import statistics
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -28,6 +29,9 @@ REQUESTS_FACTOR = {1: 1, 16: 3, 64: 5}
 def _program(name: str) -> Program:
     if name == OURS:
         return our_program()
+    if Path(name, "pyredis_cluster").is_dir():
+        ours = our_program()
+        return replace(ours, argv=("env", f"PYTHONPATH={Path(name).resolve()}", *ours.argv))
     try:
         return find_real_servers()[name]
     except KeyError:
@@ -43,6 +47,9 @@ def _contenders(
         return plain, Contender(f"{subject} in cluster mode", program, cluster=True)
     if beside == "appendonly":
         return plain, Contender(f"{subject} with an AOF", program, "--appendonly", "yes")
+    if beside == "user":
+        rules = "default on nopass ~key:* ~counter:* ~my* +@all -debug"
+        return plain, Contender(f"{subject} with a restricted user", program, "--user", *rules.split())
     if beside == "replica":
         label = f"{subject} with a replica ({baseline})"
         # Start the full sync of the replica at once, so that the replica is in sync before the first run.
@@ -53,7 +60,9 @@ def _contenders(
 
 def _chosen_workloads(tests: str) -> list[Workload]:
     wanted = [name.strip().upper() for name in tests.split(",") if name.strip()]
-    chosen = [one for one in WORKLOADS if not wanted or any(one.name.startswith(name) for name in wanted)]
+    # GEO stands for GEOADD and GEOSEARCH, but SET, which is a test itself, does not stand for SETBIT.
+    prefixes = tuple(set(wanted) - {one.name for one in WORKLOADS})
+    chosen = [one for one in WORKLOADS if not wanted or one.name in wanted or one.name.startswith(prefixes)]
     if not chosen:
         raise click.ClickException(
             f"no such test: {tests}; there are {', '.join(one.name for one in WORKLOADS)}"
@@ -110,14 +119,19 @@ class _Race:
 
 
 @click.command()
-@click.option("--baseline", default="redis-7.0", show_default=True, help="The server to compare with.")
+@click.option(
+    "--baseline",
+    default="redis-7.0",
+    show_default=True,
+    help="A real server to compare with, or the directory of another checkout.",
+)
 @click.option("--subject", default=OURS, show_default=True, help="The server that is judged.")
 @click.option("--cluster", is_flag=True, help="Compare the subject as a cluster node with itself standalone.")
 @click.option(
     "--with",
     "beside",
-    type=click.Choice(("appendonly", "replica")),
-    help="Compare the subject with itself that also writes an AOF, or has the baseline as its replica.",
+    type=click.Choice(("appendonly", "replica", "user")),
+    help="Compare the subject with itself with an AOF, the baseline as its replica, or a restricted user.",
 )
 @click.option("-t", "--tests", default="", help="Comma-separated tests (SET,GET,LRANGE); all by default.")
 @click.option(
