@@ -1,0 +1,137 @@
+"""In each version, COMMAND, INFO and CONFIG GET describe our server as they describe the real one.
+
+Known differences are lines `VERSIONS described / KIND / PATTERN` in `differences/*.txt`. KIND is `command`,
+`docs`, `info` or `directive`, and PATTERN matches the names that a failure shows. By default only a few
+versions are compared; PYREDIS_TEST_PERSONALITIES=all compares all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from fnmatch import fnmatchcase
+
+import pytest
+
+from tests.conformance.command_table import command_docs, command_infos, text
+from tests.conformance.personalities import DESCRIBED, EVERYTHING, VERSIONS, Pair, differences, started_pairs
+from tests.conformance.runner import Target
+from tests.support.wire import Node
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+
+COMPARED = VERSIONS if EVERYTHING else ["6.2", "7.0", "7.4", "8.6", "valkey-9.1"]
+VARYING_FIELDS = ("cmdstat_", "errorstat_", "latency_percentiles_", "db0", "used_cpu_")
+OF_THE_TEST = {"port", "dir", "bind", "logfile", "pidfile", "maxclients"}
+"""Directives whose values differ between any two servers."""
+
+pair = pytest.fixture(started_pairs, scope="module", name="pair")
+
+
+def unequal(real: Mapping[str, object], ours: Mapping[str, object]) -> Iterator[tuple[str, str]]:
+    """The name and a description of each difference. In nested dictionaries, the name is `outer inner`."""
+    for name in {**real, **ours}:
+        theirs, mine = real.get(name), ours.get(name)
+        if name not in real or name not in ours:
+            yield name, "only real" if name in real else "only ours"
+        elif isinstance(theirs, dict) and isinstance(mine, dict):
+            yield from ((f"{name} {inner}", how) for inner, how in unequal(theirs, mine))
+        elif theirs != mine:
+            yield name, f"\n    real: {theirs}\n    ours: {mine}"
+
+
+def compare(version: str, kind: str, real: Mapping[str, object], ours: Mapping[str, object]) -> None:
+    """Fail unless the differences are exactly the listed ones."""
+    found = dict(unequal(real, ours))
+    known = [
+        each
+        for each in differences()
+        if each.group == DESCRIBED and each.section == kind and version in each.versions
+    ]
+    problems = [
+        f"{name}: {how}"
+        for name, how in sorted(found.items())
+        if not any(fnmatchcase(name, each.pattern) for each in known)
+    ]
+    problems += [
+        f"{each.pattern}: equal, but listed"
+        for each in known
+        if "perhaps" not in each.marks and not any(fnmatchcase(name, each.pattern) for name in found)
+    ]
+    if problems:
+        pytest.fail("\n  ".join([f"{version} {DESCRIBED} / {kind}:", *problems]), pytrace=False)
+
+
+@pytest.mark.parametrize("version", [each for each in COMPARED if each != "6.2"])
+def test_commands(version: str, pair: Callable[[str, bool], Pair]) -> None:
+    """COMMAND lists the same commands and subcommands, and describes them alike."""
+    tables = [command_infos(target) for target in pair(version, False)]
+    compare(version, "command", *({name: info.fields for name, info in each.items()} for each in tables))
+
+
+@pytest.mark.parametrize("version", [each for each in COMPARED if each != "6.2"])
+def test_docs(version: str, pair: Callable[[str, bool], Pair]) -> None:
+    """COMMAND DOCS is equal for the commands that both servers have, except for prose."""
+    real, ours = map(command_docs, pair(version, False))
+    names = real.keys() & ours.keys()
+    compare(
+        version,
+        "docs",
+        *({name: each[name] | {"complexity": None} for name in names} for each in (real, ours)),
+    )
+
+
+def test_commands_of_6_2(pair: Callable[[str, bool], Pair]) -> None:
+    """COMMAND describes every command as Redis 6.2 does, with only seven fields."""
+    tables = []
+    for target in pair("6.2", False):
+        nodes = target.control("COMMAND").items
+        tables.append({text(node.items[0]): _brief(node) for node in nodes})
+        assert text(target.control("COMMAND", "COUNT")) == str(len(nodes))
+    real, ours = tables
+    assert len(ours) > 150
+    # Not compared: only Redis gives MEMORY the flag `movablekeys` (keys at any position).
+    del ours["memory"]
+    for name, described in ours.items():
+        assert described == real[name], name
+
+
+def _brief(node: Node) -> list[object]:
+    _, arity, flags, first, last, step, categories = node.items
+    return [
+        *map(text, (arity, first, last, step)),
+        {text(flag) for flag in flags.items},
+        {text(category) for category in categories.items},
+    ]
+
+
+@pytest.mark.parametrize("version", COMPARED)
+def test_fields_of_info(version: str, pair: Callable[[str, bool], Pair]) -> None:
+    """INFO has the same sections and fields, in the same order."""
+    real, ours = (_fields(target, "everything") for target in pair(version, False))
+    compare(version, "info", dict.fromkeys(real), dict.fromkeys(ours))
+    common = set(real) & set(ours)
+    for group in ("everything", "all", "default"):
+        real, ours = (_fields(target, group) for target in pair(version, False))
+        assert [name for name in ours if name in common] == [name for name in real if name in common], group
+
+
+def _fields(target: Target, group: str) -> list[str]:
+    lines = text(target.control("INFO", group)).splitlines()
+    return [line.partition(":")[0] for line in lines if line and not line.startswith(VARYING_FIELDS)]
+
+
+@pytest.mark.parametrize("version", COMPARED)
+def test_directives(version: str, pair: Callable[[str, bool], Pair]) -> None:
+    """CONFIG GET has the same directives and values. Real servers may be built without TLS."""
+    real, ours = map(_directives, pair(version, False))
+    if "tls-port" not in real:
+        ours = {name: value for name, value in ours.items() if name in real or not name.startswith("tls-")}
+    compare(version, "directive", real, ours)
+
+
+def _directives(target: Target) -> dict[str, str]:
+    items = [text(item) for item in target.control("CONFIG", "GET", "*").items]
+    return {
+        name: "" if name in OF_THE_TEST else value
+        for name, value in zip(items[::2], items[1::2], strict=True)
+    }
