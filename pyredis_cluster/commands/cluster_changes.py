@@ -16,7 +16,8 @@ _CHANGES = NO_ASYNC_LOADING | ADMIN | STALE
 _BAD_SLOT = CommandError("ERR Invalid or out of range slot")
 
 
-def _slot(argument: bytes) -> int:
+def parse_slot(argument: bytes) -> int:
+    """The slot number in an argument. Raises CommandError if it is none."""
     slot = integer_or_none(argument)
     if slot is None or not 0 <= slot < SLOT_COUNT:
         raise _BAD_SLOT
@@ -39,7 +40,7 @@ def addslots(call: Call, argv: list[bytes]) -> Reply:
     or given twice.
     """
     node = cluster_node(call)
-    slots = [_slot(argument) for argument in argv[2:]]
+    slots = [parse_slot(argument) for argument in argv[2:]]
     node.add_slots([(slot, slot) for slot in slots])
     return OK
 
@@ -60,7 +61,7 @@ def delslots(call: Call, argv: list[bytes]) -> Reply:
     assigned, or given twice.
     """
     node = cluster_node(call)
-    slots = [_slot(argument) for argument in argv[2:]]
+    slots = [parse_slot(argument) for argument in argv[2:]]
     node.delete_slots([(slot, slot) for slot in slots])
     return OK
 
@@ -110,7 +111,7 @@ def _ranges(argv: list[bytes]) -> list[tuple[int, int]]:
         raise wrong_arity("cluster|" + as_text(argv[1]).lower())
     ranges = []
     for start, end in zip(argv[2::2], argv[3::2], strict=True):
-        first, last = _slot(start), _slot(end)
+        first, last = parse_slot(start), parse_slot(end)
         if first > last:
             raise CommandError(f"ERR start slot number {first} is greater than end slot number {last}")
         ranges.append((first, last))
@@ -130,7 +131,7 @@ def flushslots(call: Call, argv: list[bytes]) -> Reply:
     `OK`: this node no longer owns any slots. Raises an error if it has keys.
     """
     node = cluster_node(call)
-    if call.keyspace.databases[0].values:
+    if call.keyspace.key_count():
         raise CommandError("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
     node.flush_slots()
     return OK
@@ -256,7 +257,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
     node = cluster_node(call)
     if node.is_replica:
         raise CommandError("ERR Please use SETSLOT only with masters.")
-    slot = _slot(argv[2])
+    slot = parse_slot(argv[2])
     match argv[3].lower(), [as_text(argument) for argument in argv[4:]]:
         case b"migrating", [node_id]:
             node.mark_migrating(slot, node_id)
@@ -318,7 +319,7 @@ def reset(call: Call, argv: list[bytes]) -> Reply:
     mode = argv[2].lower() if len(argv) == 3 else b"soft"
     if mode not in (b"hard", b"soft"):
         raise SYNTAX_ERROR
-    if not node.is_replica and call.keyspace.databases[0].values:
+    if not node.is_replica and call.keyspace.key_count():
         raise CommandError("ERR CLUSTER RESET can't be called with master nodes containing keys")
     node.reset(hard=mode == b"hard")
     return OK

@@ -48,7 +48,7 @@ def countkeysinslot(call: Call, argv: list[bytes]) -> Reply:
     slot = integer(argv[2])
     if not 0 <= slot < SLOT_COUNT:
         raise CommandError("ERR Invalid slot")
-    return call.keyspace.databases[0].count_keys_in_slot(slot)
+    return call.db.count_keys_in_slot(slot)
 
 
 @cluster.command(
@@ -71,7 +71,7 @@ def getkeysinslot(call: Call, argv: list[bytes]) -> Reply:
     slot, count = integer(argv[2]), integer(argv[3])
     if not 0 <= slot < SLOT_COUNT or count < 0:
         raise CommandError("ERR Invalid slot or number of keys")
-    return call.keyspace.databases[0].keys_in_slot(slot, count)
+    return call.db.keys_in_slot(slot, count)
 
 
 @cluster.command(

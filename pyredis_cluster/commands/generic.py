@@ -15,7 +15,6 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 generic = Group("generic", Category.KEYSPACE)
 
 _SAME_OBJECT = CommandError("ERR source and destination objects are the same")
-_COPY_IN_CLUSTER = CommandError("ERR Copying to another database is not allowed in cluster mode")
 _MOVE_IN_CLUSTER = CommandError("ERR MOVE is not allowed in cluster mode")
 _SUM_OVER_SHARDS = ("request_policy:multi_shard", "response_policy:agg_sum")
 _NO_TYPE = Status(b"none")
@@ -213,6 +212,11 @@ def move(call: Call, argv: list[bytes]) -> Reply:
     """
     if call.server.cluster is not None:
         raise _MOVE_IN_CLUSTER
+    return move_in_any_mode(call, argv)
+
+
+def move_in_any_mode(call: Call, argv: list[bytes]) -> Reply:
+    """MOVE for versions that allow it in cluster mode."""
     target = database_at(call.keyspace, database_index(argv[2]))
     db = call.db
     if target is db:
@@ -246,8 +250,7 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     """COPY source destination [DB destination-db] [REPLACE]
 
     1 if the key was copied; 0 if the source does not exist, or if the destination exists and REPLACE is not
-    given. Raises an error if both are the same key, and in cluster mode for any other database than the
-    selected one.
+    given. Raises an error if both are the same key, and if there is no such database.
     """
     db = target = call.db
     may_replace = False
@@ -262,8 +265,6 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
         else:
             raise SYNTAX_ERROR
         index += 1
-    if call.server.cluster is not None and target is not db:
-        raise _COPY_IN_CLUSTER
     source, destination = argv[1], argv[2]
     if target is db and source == destination:
         raise _SAME_OBJECT

@@ -235,6 +235,13 @@ class Config:
         return "cluster" if self.flag("cluster-enabled") else "standalone"
 
     @property
+    def database_count(self) -> int:
+        """The number of databases of the server."""
+        if not self.flag("cluster-enabled"):
+            return self.integer("databases")
+        return self.integer("cluster-databases") if self.has("cluster-databases") else 1
+
+    @property
     def release(self) -> str:
         """The version number that clients are told, such as 7.2.5."""
         return RELEASES[self.version]

@@ -397,7 +397,7 @@ class _Loader:
         if config.replica_of is not None:
             raise ConfigFileError("replicaof directive not allowed in cluster mode")
         databases = config.integer("databases")
-        if databases > 1:
+        if databases > 1 and not config.has("cluster-databases"):
             config.warnings.append(
                 f"WARNING: Changing databases number from {databases} to 1 since we are in cluster mode"
             )

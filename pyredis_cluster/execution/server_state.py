@@ -100,7 +100,7 @@ class ServerState:
         cluster_enabled = config.flag("cluster-enabled")
         self.version = config.version
         self.keyspace = Keyspace(
-            config.integer("databases"),
+            config.database_count,
             random,
             slotted=cluster_enabled,
             database_class=_database_class(self.version),

@@ -154,3 +154,11 @@ class Keyspace:
     def key_count(self) -> int:
         """Number of keys in all databases, including expired ones. O(databases)."""
         return sum(len(database.values) for database in self.databases)
+
+    def count_keys_in_slot(self, slot: int) -> int:
+        """Number of keys that a slot has in all databases; only in cluster mode. O(databases)."""
+        return sum([database.count_keys_in_slot(slot) for database in self.databases])
+
+    def occupied_slots(self) -> list[int]:
+        """The slots in which any database has keys, in ascending order; only in cluster mode."""
+        return sorted({slot for database in self.databases for slot in database.occupied_slots()})

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.testing.cluster_node import ClusterNode
 
 _KEYS_AT_ONCE = 100
@@ -33,21 +34,24 @@ class SlotMigration:
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
         """Move keys of the slot from the source to the target, in the order of their names.
 
-        `part` is the share of the source's remaining keys to move, from 0 to 1. Returns the moved keys.
-        Raises `redis.ResponseError` and `redis.ConnectionError`.
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
         """
-        database = self.source.server.state.keyspace.databases[0]
+        databases = self.source.server.state.keyspace.databases
+        return [key for database in databases for key in await self._move_keys_of(database, part)]
+
+    async def _move_keys_of(self, database: Database, part: float) -> list[bytes]:
         count = database.count_keys_in_slot(self.slot)
         keys = sorted(database.keys_in_slot(self.slot, count))[: math.ceil(count * part)]
         if not keys:
             return keys
-        async with self.source.client() as client:
+        async with self.source.client(db=database.index) as client:
             for at in range(0, len(keys), _KEYS_AT_ONCE):
                 await client.migrate(
                     self.target.host,
                     self.target.port,
                     keys[at : at + _KEYS_AT_ONCE],
-                    destination_db=0,
+                    destination_db=database.index,
                     timeout=_TIMEOUT_MS,
                     auth=self.target.password,
                 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cluster import redirect
@@ -55,12 +56,11 @@ def carry_out(state: ServerState, core: ClusterCore, event: Event) -> None:
 
 def delete_keys(state: ServerState, slots: tuple[int, ...]) -> None:
     """Delete all keys of these slots, and propagate the deletions. O(keys)."""
-    database = state.keyspace.databases[0]
-    for slot in slots:
+    for slot, database in product(slots, state.keyspace.databases):
         for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot)):
             database.discard_replaced(key)
             database.changed(key, NOTIFY_GENERIC, b"del")
-            state.settle(0, [deletion(lazily=state.keyspace.lazy_free.server_del), key])
+            state.settle(database.index, [deletion(lazily=state.keyspace.lazy_free.server_del), key])
 
 
 def drop_data(state: ServerState) -> None:
