@@ -102,6 +102,7 @@ def add_slots(state: ClusterState, ranges: Iterable[tuple[int, int]]) -> None:
         # This node becomes the owner, so it is no longer importing the slot.
         state.open_slot(slot, state.importing_from, None)
         state.add_slot(state.myself, slot)
+    state.save_claims_of(state.myself)
     _changed(state)
 
 
@@ -139,6 +140,7 @@ def set_config_epoch(state: ClusterState, epoch: int) -> None:
     state.myself.config_epoch = epoch
     state.out.log("notice", f"configEpoch set to {epoch} via CLUSTER SET-CONFIG-EPOCH")
     state.current_epoch = max(state.current_epoch, epoch)
+    state.save_claims_of(state.myself)
     _changed(state)
 
 

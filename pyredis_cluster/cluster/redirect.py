@@ -78,6 +78,18 @@ def redirect(state: ClusterState, slot: int, query: Query, *, tls: bool = False)
     return _to(Redirect.MOVED, state, slot, owner, query.advertised, tls=tls)
 
 
+def is_transfer(state: ClusterState, slot: int, name: str) -> bool:
+    """Whether the command `name` moves keys of a slot in the ordinary way, so that it may run here.
+
+    `redirect` comes to the same result, but takes longer than these commands themselves.
+    """
+    if not state.ok or state.slots[slot] is None:
+        return False
+    if slot in state.migrating_to:
+        return name == "migrate"
+    return name == "restore-asking" and slot in state.importing_from
+
+
 def redirect_blocked(
     state: ClusterState,
     slot: int,

@@ -84,9 +84,13 @@ def send_ping(state: ClusterState, link: Link, type_: MessageType) -> None:
     """
     if type_ == MessageType.PING and not link.inbound and link.node is not None:
         link.node.ping_sent_ms = state.now_ms
+    send(state, link, type_, _gossip(state))
+
+
+def _gossip(state: ClusterState) -> Gossip:
     entries = tuple([_gossip_entry(state, node) for node in choose_gossip(state)])
     extensions = _extensions(state) if state.settings.sends_extensions else Extensions()
-    send(state, link, type_, Gossip(entries, extensions))
+    return Gossip(entries, extensions)
 
 
 def broadcast_pong(state: ClusterState, *, among_replicas: bool = False) -> None:
@@ -96,12 +100,10 @@ def broadcast_pong(state: ClusterState, *, among_replicas: bool = False) -> None
     Source: clusterBroadcastPong.
     """
     me = state.myself
-    for node in state.nodes.values():
-        if node.link is None or node.flags & (wire.MYSELF | wire.HANDSHAKE):
-            continue
-        if among_replicas and (node.primary is None or node.primary not in (me, me.primary)):
-            continue
-        send_ping(state, node.link, MessageType.PONG)
+    nodes = [node for node in state.nodes.values() if not node.flags & (wire.MYSELF | wire.HANDSHAKE)]
+    if among_replicas:
+        nodes = [node for node in nodes if node.primary is not None and node.primary in (me, me.primary)]
+    send_to_nodes(state, nodes, MessageType.PONG, _gossip(state))
 
 
 def send_update(state: ClusterState, link: Link | None, node: KnownNode) -> None:

@@ -224,7 +224,7 @@ class ClusterState:
 
     def take_slots(self, node: KnownNode, taken: int) -> None:
         """Assign the slots in `taken` (bits) to `node`, whoever owned them. O(nodes + ranges of slots)."""
-        is_loss = self.myself.slot_bits() & taken and node is not self.myself
+        my_loss = self.myself.slot_bits() & taken if node is not self.myself else 0
         for owner in self.nodes.values():
             owned = owner.slot_bits()
             lost = owned & taken
@@ -233,8 +233,8 @@ class ClusterState:
                 owner.slot_count -= lost.bit_count()
                 self.out.released_slots.update(bitmap.bits(lost))
         self.add_slots(node, taken)
-        if is_loss:
-            self.refresh_all_served()
+        for first, last in bitmap.runs(my_loss):
+            self.served[first : last + 1] = bytes(last + 1 - first)
         if self.not_claimed:
             self.not_claimed = {slot for slot in self.not_claimed if not taken >> slot & 1}
 

@@ -141,44 +141,45 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     from pyredis_cluster.execution.interfaces.migration import Migration
 
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
-    waiting = _Waiting(call, argv, [] if options.copies else [each[1] for each in restores])
-    server.host.migrate(request, waiting.finish)
+    moving = _Moving(call, [] if options.copies else [each[1] for each in restores])
+    started_ns = server.monotonic_ns()
+    outcome = server.host.migrate(request, lambda late: moving.finish_later(late, later))
+    if outcome is not None:
+        return moving.finish(outcome)
+    later = LaterReply(call, argv, started_ns)
     return NO_REPLY
 
 
-class _Waiting:
-    """The client that waits for the result of MIGRATE, and the keys to delete after success (`moved`).
+class _Moving:
+    """The keys of a running MIGRATE that must be deleted after success (`moved`)."""
 
-    If MIGRATE is part of a transaction, replicas get the commands before it as a separate transaction.
-    """
-
-    def __init__(self, call: Call, argv: list[bytes], moved: list[bytes]) -> None:
+    def __init__(self, call: Call, moved: list[bytes]) -> None:
         self._server = call.server
-        self._session = call.session
         self._db = call.db
         self._moved = moved
-        self._later = LaterReply(call, argv, call.server.monotonic_ns())
 
-    def finish(self, outcome: Outcome) -> None:
-        """Delete the keys that the other server has accepted, and reply.
-
-        The server runs no other commands until this method is called.
-        """
-        try:
-            self._delete(outcome)
-            error = outcome.first_error
-            reply: Reply = outcome.failure or OK
-            if error is not None:
-                reply = CommandError(b"ERR Target instance replied with error: " + error[1:])
-            self._later.finish(reply)
-        except Exception as failure:
-            self._server.host.handler_failed(self._session, failure)
-
-    def _delete(self, outcome: Outcome) -> None:
+    def finish(self, outcome: Outcome) -> Reply:
+        """Delete the keys that the other server has accepted, and return the reply."""
         db = self._db
-        deleted = [key for index, key in enumerate(self._moved) if outcome.is_acknowledged(index)]
+        error = outcome.first_error
+        deleted = self._moved
+        if error is not None or outcome.failure is not None:
+            deleted = [key for index, key in enumerate(deleted) if outcome.is_acknowledged(index)]
         for key in deleted:
             db.discard_replaced(key)
             db.changed(key, NOTIFY_GENERIC, b"del")
         if deleted:
             self._server.propagation.replace(db.index, [b"DEL", *deleted])
+        if error is not None:
+            return CommandError(b"ERR Target instance replied with error: " + error[1:])
+        return outcome.failure or OK
+
+    def finish_later(self, outcome: Outcome, later: LaterReply) -> None:
+        """Finish a MIGRATE whose handler has returned. The server has run no other commands since.
+
+        If MIGRATE is part of a transaction, replicas get the commands before it as a separate transaction.
+        """
+        try:
+            later.finish(self.finish(outcome))
+        except Exception as failure:
+            self._server.host.handler_failed(later.session, failure)

@@ -28,7 +28,7 @@ from pyredis_cluster.execution.command import (
     WRITE,
     CommandFlag,
 )
-from pyredis_cluster.execution.table import KEYLESS, Entry
+from pyredis_cluster.execution.table import KEYLESS, ONE_KEY, Entry
 from pyredis_cluster.protocol.errors import (
     CROSS_SLOT,
     OUT_OF_MEMORY,
@@ -176,6 +176,9 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
     redirected = _redirect(session, entry, argv)
     if redirected is not None:
         return redirected
+    if not (session.gate or server.gate or server.maxmemory):
+        # None of the remaining checks applies. Subcommands and keys of moving slots come this way.
+        return call(session, entry, argv)
     flags = _flags_of(session, entry, argv)
     refusal = _refuse_for_server(session, entry, flags)
     if refusal is not None:
@@ -394,6 +397,8 @@ def _refuse_for_server(session: Session, entry: Entry, flags: CommandFlag) -> Co
 def redirection(session: Session, entry: Entry, argv: list[bytes]) -> CommandError | None:
     """MOVED, ASK, CROSSSLOT, CLUSTERDOWN or TRYAGAIN if this node must not run the request, else None."""
     server = session.server
+    if entry.key_mode == ONE_KEY:
+        return _redirection_in_slot(session, entry, argv, key_slot(argv[1]), argv[1:2])
     if entry.command.name == "exec":
         if session.transaction is None:
             return None
@@ -410,7 +415,14 @@ def redirection(session: Session, entry: Entry, argv: list[bytes]) -> CommandErr
                 slot = key_slot(key)
             elif slot != key_slot(key):
                 return server.cluster.refusal_of_crossing(slot) if server.cluster is not None else CROSS_SLOT
-    if slot < 0 or server.served_slots is None or server.served_slots[slot]:
+    return _redirection_in_slot(session, entry, argv, slot, keys) if keys else None
+
+
+def _redirection_in_slot(
+    session: Session, entry: Entry, argv: list[bytes], slot: int, keys: list[bytes]
+) -> CommandError | None:
+    server = session.server
+    if server.served_slots is None or server.served_slots[slot]:
         return None
     assert server.cluster is not None
     writes = WRITE in _flags_of(session, entry, argv)

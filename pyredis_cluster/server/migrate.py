@@ -4,12 +4,18 @@ Connections are cached for ten seconds, because moving a slot takes many MIGRATE
 may have closed a cached connection, so if it fails before the first reply, the keys are sent once more over a
 new connection.
 
+A freeze costs several times as much as the exchange itself. So a server that has its process to itself first
+blocks on the socket, as Redis does, and freezes only if the replies take long.
+
 Source: migrateCommand and migrateGetSocket of Redis 7.2.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
+import select
 from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
 
@@ -31,6 +37,8 @@ _KEPT_MS = 10_000
 _CHUNK_BYTES = 64 * 1024
 _MAX_LINE_BYTES = 64 * 1024
 _NO_DATABASE = -1
+_BLOCKING_MS = 10
+"""The longest time for which the process blocks without getting any data. It handles no signals meanwhile."""
 
 Place = tuple[bytes, int]
 
@@ -42,6 +50,8 @@ class Migrations:
         self._server = server
         self._targets: dict[Place, _Target] = {}
         self._task: asyncio.Task[None] | None = None
+        # Other servers of the process must keep running, and faults apply only within the event loop.
+        self._may_block = server.owns_process and server.state.faults is None and hasattr(select, "poll")
         server.cron.every(1000, self._close_idle)
 
     @property
@@ -49,11 +59,21 @@ class Migrations:
         """The number of cached connections."""
         return len(self._targets)
 
-    def begin(self, request: Migration, done: Callable[[Outcome], None]) -> None:
-        """Freeze the server, send the keys, call `done` with the outcome, and thaw the server."""
+    def begin(self, request: Migration, done: Callable[[Outcome], None]) -> Outcome | None:
+        """Send the keys, and return the outcome if the replies come at once.
+
+        Otherwise return None: the server is then frozen until `done` has been called with the outcome.
+        """
         assert self._task is None
+        target = self._targets.get((request.host, request.port))
+        if target is not None and self._may_block:
+            target.used_ms = self._server.state.keyspace.now_ms
+            outcome = target.run_blocking(request)
+            if outcome is not None:
+                return outcome
         self._server.freezer.freeze()
         self._task = self._server.loop.create_task(self._run(request, done))
+        return None
 
     def release(self) -> None:
         """Cancel a running MIGRATE and close all connections, as the server is shutting down."""
@@ -146,20 +166,59 @@ class _Target(asyncio.Protocol):
         self._is_lost = False
         self._is_taking = True
         self._database = _NO_DATABASE
+        self._fd: int | None = None
+        """The socket, unless its data is encrypted."""
+        self._unsent: bytes | None = None
+        """After `run_blocking` has given up: the rest of its requests, which `run` must send."""
         self.used_ms = 0
+
+    def run_blocking(self, request: Migration) -> Outcome | None:
+        """Send all RESTORE commands and read the replies, without the event loop.
+
+        Returns None unless all replies are OK and come at once. `run` must then finish the same request.
+        """
+        if self._fd is None or self._is_lost or self._buffer:
+            return None
+        requests = [*self._preamble(request), *request.restores]
+        self._unsent = data = encode_requests(requests)
+        expected = b"+OK\r\n" * len(requests)
+        with contextlib.suppress(OSError):  # `run` will find the socket full or closed, too
+            self._unsent = data[os.write(self._fd, data) :]
+            if not self._unsent:
+                self._read_blocking(self._fd, len(expected), min(_BLOCKING_MS, request.timeout_ms))
+        if self._buffer != expected:
+            return None
+        self._buffer.clear()
+        self._unsent = None
+        self._database = request.database
+        return Outcome(None, [b"+OK"] * len(request.restores))
+
+    def _read_blocking(self, fd: int, size: int, timeout_ms: int) -> None:
+        """Read until the buffer has `size` bytes, or no more data comes in time. Raises OSError."""
+        readable = select.poll()
+        readable.register(fd, select.POLLIN)
+        while len(self._buffer) < size and readable.poll(timeout_ms) and (data := os.read(fd, size)):
+            self._buffer += data
+
+    def _preamble(self, request: Migration) -> list[Request]:
+        """AUTH and SELECT, as far as they are needed."""
+        preamble: list[Request] = [[b"AUTH", *request.auth]] if request.auth else []
+        if self._database != request.database:
+            preamble.append([b"SELECT", b"%d" % request.database])
+        return preamble
 
     async def run(self, request: Migration, outcome: Outcome) -> None:
         """Send all RESTORE commands, and store the replies in `outcome`.
 
         Raises TimeoutError, and OSError for other failures; `outcome` then has the replies received before.
         """
-        preamble: list[Request] = [[b"AUTH", *request.auth]] if request.auth else []
-        if self._database != request.database:
-            preamble.append([b"SELECT", b"%d" % request.database])
+        preamble = self._preamble(request)
+        data = encode_requests([*preamble, *request.restores]) if self._unsent is None else self._unsent
+        self._unsent = None
         self._database = _NO_DATABASE
         timeout_s = request.timeout_ms / 1000
         outcome.failure = WRITING_FAILED
-        await self._send(encode_requests([*preamble, *request.restores]), timeout_s)
+        await self._send(data, timeout_s)
         outcome.failure = READING_FAILED
         for _ in preamble:
             line = await self._line(timeout_s)
@@ -214,6 +273,9 @@ class _Target(asyncio.Protocol):
         self._transport = cast(asyncio.Transport, transport)
         # Pause writing as soon as the socket does not accept all data, so that `_send` notices a timeout.
         self._transport.set_write_buffer_limits(0)
+        sock = transport.get_extra_info("socket")
+        if sock is not None and transport.get_extra_info("ssl_object") is None:
+            self._fd = sock.fileno()
 
     def data_received(self, data: bytes) -> None:
         """Called by asyncio with received data."""

@@ -291,6 +291,7 @@ class Server:
             self.wire(BUS),
             self.disk,
             lambda: self.shutdown(save=False, now=True, force=True),
+            before_replies=self.network.before_send,
         )
         self.freezer.on_freeze.append(self.cluster.bus.freeze)
         # During a freeze, the node may have lost its role as primary. `wake` finds that out before the
@@ -366,14 +367,14 @@ class Server:
         if self.sentinel is not None:
             self.sentinel.core.clock_moved()
 
-    def migrate(self, request: Migration, done: Callable[[Outcome], None]) -> None:
-        """Send keys to another server for MIGRATE, then call `done`. The server is frozen meanwhile."""
+    def migrate(self, request: Migration, done: Callable[[Outcome], None]) -> Outcome | None:
+        """Send keys to another server for MIGRATE. Return the outcome, or freeze and call `done` with it."""
         if self.migrations is None:
             # Imported here, because most servers never run MIGRATE.
             from pyredis_cluster.server.migrate import Migrations
 
             self.migrations = Migrations(self)
-        self.migrations.begin(request, done)
+        return self.migrations.begin(request, done)
 
     def pause_cron(self, on: bool) -> None:
         """Pause the periodic tasks; with `on` false, resume them."""

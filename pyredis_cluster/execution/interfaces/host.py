@@ -142,10 +142,11 @@ class Host(Protocol):
     def thaw(self) -> None:
         """End `freeze` before its time."""
 
-    def migrate(self, request: Migration, done: Callable[[Outcome], None]) -> None:
+    def migrate(self, request: Migration, done: Callable[[Outcome], None]) -> Outcome | None:
         """Send keys to another server (MIGRATE). This server does nothing else until it has the answers.
 
-        Then `done` is called with the outcome, before this server continues.
+        Returns the outcome if they come at once. Otherwise returns None, and calls `done` with the outcome
+        before this server continues.
         """
 
     def shutdown(self, *, save: bool | None, now: bool, force: bool) -> bool:

@@ -45,6 +45,8 @@ class Outcome:
         """The first error that the target server replied; None without an error or without any reply."""
         if self.replies and self.refusal is not None:
             return self.refusal
+        if self.replies.count(b"+OK") == len(self.replies):  # much faster than the search below
+            return None
         return next((line for line in self.replies if line.startswith(b"-")), None)
 
     def is_acknowledged(self, index: int) -> bool:

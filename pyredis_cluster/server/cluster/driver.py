@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
@@ -17,7 +18,7 @@ from pyredis_cluster.cluster.false_view import Memory, false_view, memory_of
 from pyredis_cluster.cluster.manual_failover import fail_over
 from pyredis_cluster.cluster.nodes_conf import NodesConfError
 from pyredis_cluster.cluster.ownership import claim_loaded_keys
-from pyredis_cluster.cluster.redirect import UNBOUND, Query, redirect
+from pyredis_cluster.cluster.redirect import UNBOUND, Query, is_transfer, redirect
 from pyredis_cluster.cluster.sending import broadcast_pong, publish
 from pyredis_cluster.cluster.topology import links
 from pyredis_cluster.execution.interfaces.cluster import Cluster
@@ -53,15 +54,24 @@ class ClusterDriver(Cluster):
 
     The constructor loads and locks nodes.conf, and raises ClusterStartError if that is impossible. `fail` is
     called when the file can no longer be saved. The node must stop then, because it could forget its votes.
+    `before_replies` runs a function before the replies to the current requests are sent.
     """
 
     def __init__(
-        self, state: ServerState, log: Log, wire: Wire, disk: Disk, fail: Callable[[], object]
+        self,
+        state: ServerState,
+        log: Log,
+        wire: Wire,
+        disk: Disk,
+        fail: Callable[[], object],
+        *,
+        before_replies: Callable[[Callable[[], None]], None] = operator.call,
     ) -> None:
         config = state.config
         self._state = state
         self._log = log
         self._fail = fail
+        self._before_replies = before_replies
         self._timer: Timer | None = None
         self._is_flush_due = False
         self._loop = wire.loop
@@ -142,8 +152,8 @@ class ClusterDriver(Cluster):
         return self.bus.is_closed or self.core.is_up_to_date()
 
     def save_rest(self) -> None:
-        """Save delayed changes of nodes.conf before a shutdown."""
-        if self.core.has_unsaved and not self.bus.is_closed:
+        """Before a shutdown, save delayed changes of nodes.conf, and remove its padding."""
+        if (self.core.has_unsaved or not self._file.is_plain) and not self.bus.is_closed:
             self.save_config()
 
     def stop(self) -> None:
@@ -173,16 +183,14 @@ class ClusterDriver(Cluster):
         for line in ready.logs:
             getattr(self._log, line.level)(line.text)
         if ready.config is not None:
-            try:
-                self._file.write(ready.config, fsync=ready.fsync)
-            except OSError as error:
-                self._log.warning(f"Could not save the cluster config file: {error.strerror}")
-                self._log.warning("Fatal: can't update cluster config file.")
-                self.bus.close()
-                if self._is_started:
-                    self._fail()
-                return
+            self._file.prepare(ready.config, fsync=ready.fsync)
+            # All commands of a transaction or pipeline share one save.
+            self._before_replies(self._save)
+        if ready.sends:
+            self._save()
         bus = self.bus
+        if bus.is_closed:
+            return
         for link_id, data in ready.sends:
             bus.send(link_id, data)
         for link_id in ready.disconnects:
@@ -197,6 +205,20 @@ class ClusterDriver(Cluster):
             carry_out(self._state, self.core, event)
         if self._state.observer is not None:
             self._state.observer.cluster_changed()
+
+    def _save(self) -> None:
+        """Write the prepared content of nodes.conf, if there is any. Stop the node if that fails."""
+        try:
+            self._file.write_prepared()
+        except OSError as error:
+            self._log.warning(f"Could not save the cluster config file: {error.strerror}")
+            self._log.warning("Fatal: can't update cluster config file.")
+            self.bus.close()
+            # No client may get the reply to a change that was not saved.
+            for session in list(self._state.sessions.values()):
+                session.close(after_flush=False)
+            if self._is_started:
+                self._fail()
 
     def _forward(self, channel: bytes, message: bytes, sharded: bool) -> None:
         # `publish` only queues the message. It is sent after the current batch of requests.
@@ -253,6 +275,8 @@ class ClusterDriver(Cluster):
     def redirection(
         self, session: Session, name: str, slot: int, keys: list[bytes], *, writes: bool
     ) -> CommandError | None:
+        if is_transfer(self._cluster, slot, name):
+            return None
         peek = self._state.keyspace.databases[0].peek
 
         def count_missing() -> tuple[int, int]:
@@ -358,7 +382,7 @@ class ClusterDriver(Cluster):
         return count_reports(self._cluster, admin.known_node(self._cluster, node_id))
 
     def save_config(self) -> None:
-        self._file.write(self.core.config_text(), fsync=True)
+        self._file.write_plain(self.core.config_text())
 
     def nodes_text(self, session: Session) -> str:
         advertised = advertised_addresses(self.core, session)

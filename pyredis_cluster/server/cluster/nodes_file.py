@@ -1,15 +1,22 @@
-"""The file nodes.conf, which a node locks and replaces atomically."""
+"""The file nodes.conf, which a node locks and replaces atomically.
+
+Moving a slot takes two saves on its source and two on its destination. They change only the lines of these
+two nodes. So these lines come first, padded with spaces to one sector, which `SystemLockedFile` can overwrite
+quickly. Redis accepts lines in any order, and ignores spaces at their ends.
+"""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.plain_text import as_utf8, plain_line
+from pyredis_cluster.server.storage.locked_file import SECTOR_BYTES
 
 if TYPE_CHECKING:
     from pyredis_cluster.system import Disk, LockedFile
 
 _TEXT_ENCODING = "latin-1"
+_NODE_ID_LENGTH = 40
 
 
 class NodesFileError(Exception):
@@ -26,6 +33,15 @@ class NodesFile:
     def __init__(self, disk: Disk, path: str, name: str) -> None:
         self._name = name
         self._file = self._lock(disk, path)
+        self._partner_id = ""
+        """The node to or from which the latest slot was moved."""
+        self._prepared: str | None = None
+        self._must_sync = False
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the latest content is in the file exactly as it was given."""
+        return self._prepared is None and not self._partner_id
 
     def _lock(self, disk: Disk, path: str) -> LockedFile:
         try:
@@ -57,10 +73,45 @@ class NodesFile:
             reason = str(error)
         raise NodesFileError(f"Loading the cluster node config from {self._name}: {reason}")
 
+    def prepare(self, text: str, *, fsync: bool) -> None:
+        """Set the content for `write_prepared`. It is synced if any call since the last write said so."""
+        self._prepared = text
+        self._must_sync |= fsync
+
+    def write_prepared(self) -> None:
+        """Write the content from `prepare`, unless that has been done. Raises OSError."""
+        if self._prepared is not None:
+            text, self._prepared = self._prepared, None
+            fsync, self._must_sync = self._must_sync, False
+            self.write(text, fsync=fsync)
+
     def write(self, text: str, *, fsync: bool) -> None:
         """Replace the content atomically. With `fsync`, it is on disk when this returns. Raises OSError."""
+        # Only the mark of a moving slot, such as `[5->-<id>]`, can end a line with a bracket.
+        mark_end = text.find("]\n")
+        if mark_end >= 0:
+            self._partner_id = text[mark_end - _NODE_ID_LENGTH : mark_end]
+        if self._partner_id:
+            text = _arranged(text, self._partner_id)
         self._file.replace(text.encode(_TEXT_ENCODING), sync=fsync)
+
+    def write_plain(self, text: str) -> None:
+        """Replace and sync the content, without arranging it for moving slots. Raises OSError."""
+        self._partner_id = ""
+        self._file.replace(text.encode(_TEXT_ENCODING), sync=True)
+        self._prepared = None
 
     def close(self) -> None:
         """Close and unlock the file."""
+        self._prepared = None
         self._file.close()
+
+
+def _arranged(text: str, partner_id: str) -> str:
+    """`text` with the lines of this node and its partner in the first sector; unchanged if they don't fit."""
+    changing: list[str] = []
+    others: list[str] = []
+    for line in text.split("\n"):
+        (changing if " myself," in line or line.startswith(partner_id) else others).append(line)
+    first = "\n".join(changing)
+    return "\n".join([first.ljust(SECTOR_BYTES - 1), *others]) if len(first) < SECTOR_BYTES else text
