@@ -22,6 +22,9 @@ __version__ = "0.1.0"
 REDIS_VERSION = "7.2.5"
 """The default for `redis_version`: commands, replies and texts are those of this release."""
 
+FORKED_RELEASE = "7.2.4"
+"""The release of Redis from which Valkey was forked. Every Valkey reports it as `redis_version`."""
+
 Version = tuple[int, ...]
 """Major and minor number of a Redis version. Those of Valkey follow the fork's: Valkey 9.1 is (7, 2, 9, 1).
 

@@ -23,7 +23,7 @@ def report_crashes(config: Config, log: Log) -> None:
     """
 
     def aborted(number: int, frame: FrameType | None) -> None:
-        log.warning(f"Redis {config.release} crashed by signal: {number}")
+        log.warning(f"{config.product} {config.release} crashed by signal: {number}")
         log.warning("------ STACK TRACE ------")
         for place in traceback.extract_stack(frame):
             log.warning(f"{place.filename}:{place.lineno} {place.name}")

@@ -95,6 +95,7 @@ def _serve(command_line: CommandLine, program: str) -> int:
 def _load(command_line: CommandLine, log: Log) -> Config:
     config = load_config(command_line, log_warning=log.warning)
     log.set_level(config.text("loglevel"))
+    log.follow_format(config)
     log.to_file(config.path("logfile"))
     return config
 
@@ -137,11 +138,11 @@ def _enter(config: Config, log: Log) -> tuple[PidFile | None, Supervisor]:
         except OSError as error:
             log.warning(f"Can't run in the background: {error.strerror}")
             raise StartError from None
-    log.notice("oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo")
+    log.notice(f"oO0OoO0OoO0Oo {config.product} is starting oO0OoO0OoO0Oo")
     bits = 64 if sys.maxsize > 1 << 32 else 32
     log.notice(
-        f"Redis version={config.release}, bits={bits}, commit=00000000, modified=0, pid={os.getpid()}, "
-        "just started"
+        f"{config.product} version={config.release}, bits={bits}, commit=00000000, modified=0, "
+        f"pid={os.getpid()}, just started"
     )
     pid_file = PidFile(config.path("pidfile"), log) if in_background or config.text("pidfile") else None
     return pid_file, supervisor

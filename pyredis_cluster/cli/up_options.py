@@ -13,11 +13,12 @@ from pyredis_cluster.cli.up_login import REPLICAS, login_for
 from pyredis_cluster.cli.up_shape import LastStart, Shape, UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
-from pyredis_cluster.config.directives import SECTIONS, find, similar_name
+from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, load_text
 from pyredis_cluster.config.plain_text import as_utf8, odd_option
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.tls.certificates import certificates_in
+from pyredis_cluster.version import DEFAULT
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -55,8 +56,10 @@ _DECIDED = frozenset(
 """Directives that users cannot set, because each node needs its own value or `up` sets them itself."""
 _DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
 """Directives that name a node's data files. If these names change, a node does not find its old data."""
+_VERSIONS = frozenset(("redis-version", "valkey-version"))
 _SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
 """Sections of the directive table that also apply to sentinels, which have neither data nor a password."""
+_NEWER_FOR_SENTINELS = ("extended-redis-compatibility", "log-format", "log-timestamp-format")
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,7 +145,9 @@ def directives_of(words: Sequence[str]) -> bytes:
     try:
         load_text(lines, source="the command line")
     except ConfigFileError as error:
-        raise UpError(_explained(error)) from None
+        # The version may come from --config or --dir. `shared_config` checks the lines that depend on it.
+        if error.line is None or error.line.text.split()[0].decode().lower() in names_of(DEFAULT):
+            raise UpError(_explained(error)) from None
     return lines
 
 
@@ -173,6 +178,8 @@ def with_options_of(last: LastStart, options: UpOptions, given: Iterable[str]) -
     kept["tls"] = last.tls
     new = options.directives.split(b"\n") if options.directives else []
     renewed = {_directive_name(line) for line in new}
+    if renewed & _VERSIONS:
+        renewed |= _VERSIONS
     old = [line for line in last.directives.split(b"\n") if line and _directive_name(line) not in renewed]
     return replace(options, **kept, directives=b"\n".join(old + new))
 
@@ -340,17 +347,15 @@ def fixed_lines(node: NodePlan) -> list[bytes]:
 def sentinel_lines(options: UpOptions) -> list[bytes]:
     """The options for all nodes as configuration lines for a sentinel. Raises UpError."""
     config = shared_config(options)
-    lines = []
-    for section in _SENTINEL_SECTIONS:
-        for directive in SECTIONS[section]:
-            # A sentinel refuses to start if its file has a directive that only newer versions know.
-            is_known = directive.is_known(directive.name, config.version)
-            if is_known and directive.name not in _DECIDED and directive.name != "databases":
-                value = config.value(directive.name)
-                default = config.default(directive.name)
-                lines += [
-                    line.text for line in directive.kind.rewritten(directive.name.encode(), value, default)
-                ]
+    names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
+    # A sentinel refuses to start if its file has a directive that its version does not know.
+    known = names_of(config.version)
+    lines = [
+        line.text
+        for name in (*names, *_NEWER_FOR_SENTINELS)
+        if name in known and config.belongs_in_file(name) and name not in _DECIDED and name != "databases"
+        for line in known[name].kind.rewritten(name.encode(), config.value(name), config.default(name))
+    ]
     return [*lines, b"bind " + " ".join(options.addresses).encode()]
 
 

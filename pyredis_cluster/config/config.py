@@ -13,7 +13,7 @@ from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.specials import OutputLimit, SavePoint
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
-from pyredis_cluster.version import DEFAULT, RELEASES, Version, version
+from pyredis_cluster.version import DEFAULT, RELEASES, Version, is_valkey, version
 
 ChangeDirectory = Callable[[str, str], str]
 """Takes the current and the wanted directory, and returns the latter as an absolute path.
@@ -240,6 +240,16 @@ class Config:
         if not self.flag("cluster-enabled"):
             return self.integer("databases")
         return self.integer("cluster-databases") if self.has("cluster-databases") else 1
+
+    @property
+    def product(self) -> str:
+        """The name of the emulated server: Redis or Valkey."""
+        return "Valkey" if is_valkey(self.version) else "Redis"
+
+    def belongs_in_file(self, name: str) -> bool:
+        """Whether a configuration file that is written for this server may have the directive."""
+        is_overruled = name == "redis-version" and is_valkey(self.version)
+        return not is_overruled and not self.directives[name].is_retired
 
     @property
     def release(self) -> str:

@@ -57,6 +57,8 @@ class Directive:
     `before`            pairs of a version and the default before that version, the oldest first
     `later_kind`        a version, and the kind of value from that version on, if it was changed
     `later`             pairs of a version after 7.2 and the default from that version on, the oldest first
+    `prefers_alias`     the alias is the newer name, so CONFIG REWRITE writes that
+    `is_retired`        CONFIG no longer knows it, but files may still have it
     """
 
     name: str
@@ -77,11 +79,13 @@ class Directive:
     before: tuple[tuple[str, Any], ...] = ()
     later_kind: tuple[str, AnyKind] | None = None
     later: tuple[tuple[str, Any], ...] = ()
+    prefers_alias: bool = False
+    is_retired: bool = False
 
     def is_known(self, name: str, to: Version) -> bool:
         """Whether a server of version `to` accepts `name`, which is the directive's name or alias."""
         since = self.since if name == self.name else self.alias_since
-        return not since or has(to, since)
+        return not self.is_retired and (not since or has(to, since))
 
     def kind_of(self, of: Version) -> AnyKind:
         """The kind of value that the directive has in Redis version `of`."""

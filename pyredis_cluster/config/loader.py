@@ -25,6 +25,7 @@ ReadFile = Callable[[str], bytes]
 
 _DEEPEST_INCLUDE = 16
 _SENTINEL_PORT = 26379
+_VERSION_DIRECTIVES = ("redis-version", "valkey-version")
 _BAD_DIRECTIVE = "Bad directive or wrong number of arguments"
 _IS_HASH = re.compile(rb"#[0-9a-f]{64}").fullmatch
 """Matches the hash of a password in a `user` line, which begins with # but is not a comment."""
@@ -211,6 +212,8 @@ class _Loader:
         self._depth = 0
         self._renamed: dict[bytes, bool] = {}
         self._versioned: list[tuple[Directive, list[bytes], SourceLine]] = []
+        self._version_directives: dict[str, str] = {}
+        """For each file and for the command line, the directive by which it has chosen a version."""
 
     def take(self, lines: Iterable[SourceLine]) -> None:
         """Apply all lines to the configuration. Raises `ConfigFileError` for the first wrong one."""
@@ -232,7 +235,10 @@ class _Loader:
         between versions. Raises `ConfigFileError` for a wrong value, and for a directive that the emulated
         version lacks.
         """
-        for _, words, line in self._versioned:
+        directives = self._config.directives
+        for waiting, words, line in self._versioned:
+            if waiting.name in directives and directives[waiting.name].is_retired:
+                continue
             try:
                 directive = names_of(self._config.version).get(_name(words))
                 if directive is None:
@@ -276,6 +282,8 @@ class _Loader:
             return
         directive = find(words[0])
         if directive is not None:
+            if directive.name in _VERSION_DIRECTIVES and words[-1].lower() != b"none":
+                self._require_one_product(directive, line)
             if not self._set_at_once(directive, words):
                 self._versioned.append((directive, words, line))
             if directive.sensitive:
@@ -284,6 +292,11 @@ class _Loader:
         name = _name(words)
         if name not in IGNORED or len(words) != 2:
             self._take_special(name, words, line)
+
+    def _require_one_product(self, directive: Directive, line: SourceLine) -> None:
+        """Raise BadValue if one source asks for Redis and for Valkey. A later source overrides an earlier."""
+        if self._version_directives.setdefault(line.source, directive.name) != directive.name:
+            raise BadValue("redis-version and valkey-version exclude each other: keep one of them")
 
     def _set_at_once(self, directive: Directive, words: list[bytes]) -> bool:
         """Apply a line, or return False if it has to wait until the emulated version is certain."""

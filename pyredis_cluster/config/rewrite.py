@@ -44,8 +44,9 @@ def rewritten(
     page = _Page(old_text, is_sentinel=config.is_sentinel)
     for name, directive in config.directives.items():
         value = config.value(name)
-        lines = directive.kind.rewritten(name.encode(), value, config.default(name))
-        if name == "save" and config.is_sentinel:
+        written = directive.alias if directive.prefers_alias else name
+        lines = directive.kind.rewritten(written.encode(), value, config.default(name))
+        if not config.belongs_in_file(name) or (name == "save" and config.is_sentinel):
             lines = []
         if name == "replicaof" and config.flag("cluster-enabled"):
             lines = []

@@ -17,6 +17,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.server.log_formats import LogFormat
     from pyredis_cluster.system import Clock
 
 DEBUG = 0
@@ -51,6 +53,7 @@ class Log:
         self._level = NOTICE
         self._second = -1
         self._second_text = ""
+        self._format: LogFormat | None = None
         self.role = role
         self.system_logger: SystemLogger | None = None
         self.is_verbose = False
@@ -60,6 +63,13 @@ class Log:
         """Set the lowest level that is logged. `name` is a value of the directive `loglevel`."""
         self._level = _LEVELS[name]
         self.is_verbose = self._level <= VERBOSE
+
+    def follow_format(self, config: Config) -> None:
+        """From now on, lay out lines by `log-format` and `log-timestamp-format`, if the version has them."""
+        if config.has("log-format"):
+            from pyredis_cluster.server.log_formats import LogFormat
+
+            self._format = LogFormat(config)
 
     def to_file(self, path: str) -> None:
         """Append log lines to this file from now on; if `path` is empty, use the constructor's `write`."""
@@ -102,9 +112,16 @@ class Log:
             return
         # A message may quote data of a client, which must not start a new log line.
         message = message.translate(_ONE_LINE)
-        self._emit(f"{os.getpid()}:{self.role} {self._now()} {_MARKS[level]} {message}\n")
+        self._emit(self._line(_MARKS[level], message) + "\n")
         if self.system_logger is not None:
             self.system_logger.write(level, message)
+
+    def _line(self, mark: str, message: str) -> str:
+        now, line = self._now(), None
+        if self._format is not None:
+            now = self._format.time(self._clock.unix_ns()) or now
+            line = self._format.line(self.role, now, mark, message)
+        return line or f"{os.getpid()}:{self.role} {now} {mark} {message}"
 
     def _now(self) -> str:
         second, nanoseconds = divmod(self._clock.unix_ns(), 1_000_000_000)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 _LOGO = r"""
      /\_____/\
-    /  o   o  \      pyredis-cluster {version}, speaking Redis {redis}
+    /  o   o  \      pyredis-cluster {version}, speaking {product} {release}
    ( ==  ^  == )     Running in {mode} mode
     )         (      Port: {port}
    (           )     PID: {pid}
@@ -29,6 +29,8 @@ def is_logo_wanted(config: Config) -> bool:
     return not config.flag("syslog-enabled") and not config.text("logfile") and sys.stdout.isatty()
 
 
-def logo(release: str, mode: str, port: int) -> str:
-    """The logo with Redis version, mode, port and process id."""
-    return _LOGO.format(version=__version__, redis=release, mode=mode, port=port, pid=os.getpid())
+def logo(release: str, mode: str, port: int, product: str = "Redis") -> str:
+    """The logo with the emulated version, mode, port and process id."""
+    return _LOGO.format(
+        version=__version__, product=product, release=release, mode=mode, port=port, pid=os.getpid()
+    )

@@ -95,6 +95,7 @@ def watch_config(server: Server) -> None:
         "loglevel": apply_log_level,
         "hz": apply_hz,
     }
+    log.follow_format(config)
     config.on_change("maxclients", refuse_maxclients)
     for name, hook in now_and_later.items():
         hook()

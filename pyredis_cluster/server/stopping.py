@@ -77,7 +77,7 @@ class Stopping:
         if server.listeners.unix_path:
             server.log.notice("Removing the unix socket file.")
         server.release()
-        name = "Sentinel" if server.config.is_sentinel else "Redis"
+        name = "Sentinel" if server.config.is_sentinel else server.config.product
         server.log.warning(f"{name} is now ready to exit, bye bye...")
         self.stopped.set()
         return True

@@ -20,6 +20,7 @@ from pyredis_cluster.testing.settings import (
     directive_text,
     set_password_of_replicas,
     with_real_names,
+    with_version,
 )
 
 if TYPE_CHECKING:
@@ -70,6 +71,8 @@ class SentinelGroup(Hosted[Node]):
     first, then its replicas, then the sentinels. With `tls`, all of them use TLS only, and the clients have a
     certificate (`pip install 'pyredis-cluster[tls]'`).
 
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+
     A failover begins when `quorum` sentinels have not reached the primary for `down_after_ms`. They check the
     servers at least five times a second, more often than real sentinels, so that failovers are fast.
 
@@ -92,16 +95,21 @@ class SentinelGroup(Hosted[Node]):
         ports: Sequence[int] | None = None,
         seed: int | None = None,
         tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
     ) -> None:
         super().__init__(1 + replicas + sentinels, ports=ports, seed=seed, tls=tls)
         self.master_name = master_name
         self._replica_count = replicas
         self._sentinel_count = sentinels
         self._quorum = quorum
-        self._directives = {"repl-diskless-sync-delay": 0, **with_real_names(config or {})}
+        self._directives = {
+            "repl-diskless-sync-delay": 0,
+            **with_version(config, redis_version, valkey_version),
+        }
         set_password_of_replicas(self._directives)
         self._pace_ms = min(down_after_ms, _PACE_MS)
-        self._sentinel_directives: dict[str, DirectiveValue] = {}
+        self._sentinel_directives = with_version({}, redis_version, valkey_version)
         self._sentinel_options: dict[str, DirectiveValue] = {
             "down-after-milliseconds": down_after_ms,
             "failover-timeout": 10 * down_after_ms,

@@ -9,7 +9,7 @@ from pyredis_cluster.testing.blocking import BlockingNode
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.node import Node, Surroundings
-from pyredis_cluster.testing.settings import DirectiveValue, with_real_names
+from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
 
 class Server(Hosted[Node]):
@@ -23,6 +23,8 @@ class Server(Hosted[Node]):
     decisions inside the server follow from `seed`. With `tls`, the server accepts only TLS connections, and
     `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
 
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+
     Raises ValueError for a directive that does not exist, for `port` in `config`, and for a `dir` that does
     not exist. The `with` block raises ValueError for a refused value of a directive, and StartError if the
     server cannot start.
@@ -35,9 +37,11 @@ class Server(Hosted[Node]):
         port: int | None = None,
         seed: int | None = None,
         tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
     ) -> None:
         super().__init__(1, ports=[port] if port else None, seed=seed, tls=tls)
-        self._directives = with_real_names(config or {})
+        self._directives = with_version(config, redis_version, valkey_version)
         if "port" in self._directives:
             raise ValueError("there is `port` for the port of a server")
         directory = self._directives.get("dir")

@@ -10,6 +10,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import find, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, take_text
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
+from pyredis_cluster.version import NAMES, VALKEY_NAMES
 
 DirectiveValue = str | int | bool | Sequence[str]
 """The value of a directive.
@@ -40,6 +41,30 @@ def with_real_names(directives: Mapping[str, DirectiveValue]) -> dict[str, Direc
     Raises ValueError for a name that is no directive.
     """
     return {_real_name(name): value for name, value in directives.items()}
+
+
+def with_version(
+    directives: Mapping[str, DirectiveValue] | None, redis_version: str | None, valkey_version: str | None
+) -> dict[str, DirectiveValue]:
+    """`directives` with real names, and with the directive for the option that names a version, if any.
+
+    Raises ValueError for an unknown directive or version, and if two different versions are asked for.
+    """
+    result = with_real_names(directives or {})
+    for name, wanted, known in (
+        ("redis-version", redis_version, NAMES),
+        ("valkey-version", valkey_version, VALKEY_NAMES),
+    ):
+        if wanted is None:
+            continue
+        option = name.replace("-", "_")
+        if str(wanted) not in known:
+            raise ValueError(f"{option} {wanted!r}: the versions are {', '.join(known)}")
+        if str(result.setdefault(name, wanted)) != str(wanted):
+            raise ValueError(f"{option} is {wanted!r}, but `config` has {result[name]!r}")
+    if "redis-version" in result and result.get("valkey-version", "none") != "none":
+        raise ValueError("redis_version and valkey_version exclude each other: keep one of them")
+    return result
 
 
 def _real_name(name: str) -> str:

@@ -153,6 +153,17 @@ class Listeners:
             raise ListenError from None
         self.unix_path = path
         self._open["unix"] = [self._network.accept(listener, self._factories["unix"], self._failed)]
+        if self._config.has("unixsocketgroup") and (group := self._config.text("unixsocketgroup")):
+            self._give_to_group(path, group)
+
+    def _give_to_group(self, path: str, group: str) -> None:
+        import shutil
+
+        try:
+            shutil.chown(path, group=group)
+        except (OSError, LookupError) as error:
+            self._log.warning(f"Failed opening Unix socket: unixsocketgroup: {error}")
+            raise ListenError from None
 
     def _failed(self, error: OSError) -> None:
         self._log.warning(f"Accepting client connection: accept: {error.strerror}")
