@@ -6,6 +6,8 @@ the connection into a replication link. Commands on it get no more replies.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
+
 from pyredis_cluster.commands.server import server
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import (
@@ -25,8 +27,11 @@ from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 from pyredis_cluster.replication.primary import Replica
 
+Option = Callable[[Call, Replica, bytes], None]
+"""Applies the value of an option of REPLCONF to a replica. Raises CommandError if it is invalid."""
+
 _HOST_MAX_CHARACTERS = 255
-_BAD_RDB_ONLY = out_of_bounds(0, 1)
+_NOT_ZERO_OR_ONE = out_of_bounds(0, 1)
 _NOT_HERE = CommandError("ERR this server does not replicate")
 _NO_FILTER = CommandError("ERR Missing rdb-filter-only values")
 
@@ -83,11 +88,12 @@ def _synchronise(call: Call, argv: list[bytes]) -> Reply:
     summary="Exchanges information on a replication link.",
     syscmd=True,
 )
-def replconf(call: Call, argv: list[bytes]) -> Reply:
+def replconf(call: Call, argv: list[bytes], newer: Mapping[bytes, Option] | None = None) -> Reply:
     """REPLCONF <option value> [<option value> ...]
 
     `OK`. The options ACK (from a replica) and GETACK (from a primary that requests an ACK) get no reply.
-    Raises errors for an invalid option or value; earlier options remain in effect.
+    Raises errors for an invalid option or value; earlier options remain in effect. `newer` has the options
+    of later versions.
     """
     if not len(argv) % 2:
         raise SYNTAX_ERROR
@@ -103,7 +109,11 @@ def replconf(call: Call, argv: list[bytes]) -> Reply:
             if call.server.replication_roles is not None:
                 call.server.replication_roles.acknowledge()
             return NO_REPLY
-        _introduce(replicas.announce(call.session), option, argv[index], argv[index + 1])
+        replica = replicas.announce(call.session)
+        if newer is not None and option in newer:
+            newer[option](call, replica, argv[index + 1])
+        else:
+            _introduce(replica, option, argv[index], argv[index + 1])
     return OK
 
 
@@ -142,14 +152,19 @@ def _introduce(replica: Replica, option: bytes, name: bytes, value: bytes) -> No
         replica.takes_eof_mark = replica.takes_eof_mark or capability == b"eof"
         replica.takes_new_id = replica.takes_new_id or capability == b"psync2"
     elif option == b"rdb-only":
-        number = integer(value)
-        if number not in (0, 1):
-            raise _BAD_RDB_ONLY
-        replica.wants_only_data = bool(number)
+        replica.wants_only_data = zero_or_one(value)
     elif option == b"rdb-filter-only":
         replica.wanted_parts = _parts(value)
     else:
         raise CommandError(b"ERR Unrecognized REPLCONF option: %b" % name.partition(b"\0")[0])
+
+
+def zero_or_one(value: bytes) -> bool:
+    """Parse the value of an option that is on or off. Raises CommandError."""
+    number = integer(value)
+    if number not in (0, 1):
+        raise _NOT_ZERO_OR_ONE
+    return bool(number)
 
 
 def _parts(value: bytes) -> frozenset[bytes]:

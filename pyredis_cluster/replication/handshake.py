@@ -6,6 +6,8 @@ r"""The replication handshake: the requests and replies before any data is sent.
     REPLCONF listening-port <port>                  +OK; errors are logged
     REPLCONF ip-address <ip>      (if configured)   +OK; errors are logged
     REPLCONF capa eof capa psync2                   +OK; errors are logged
+    REPLCONF version <release>    (Valkey)          +OK; errors are logged
+    REPLCONF SET-CLUSTER-NODE-ID <id>  (Valkey 9)   +OK; errors are logged
     PSYNC <id> <offset> [FAILOVER]                  \n …,  then +FULLRESYNC <id> <offset>, +CONTINUE [<id>]
                                                     or an error
 
@@ -35,6 +37,8 @@ class Stage(Enum):
     PORT = "listening-port"
     ADDRESS = "ip-address"
     CAPABILITIES = "capa"
+    VERSION = "VERSION"
+    NODE_ID = "SET-CLUSTER-NODE-ID"
     PSYNC = "psync"
 
 
@@ -57,6 +61,22 @@ class Introduction:
     port: int
     auth: tuple[bytes, ...] = ()
     announce_ip: str = ""
+    release: str = ""
+    """The release of Valkey, such as `9.1.2`. The primary chooses the RDB version by it."""
+    node_id: str = ""
+
+    def requests(self) -> dict[Stage, tuple[bytes, ...]]:
+        """The requests between PING and PSYNC, in order."""
+        requests = {Stage.AUTH: (b"AUTH", *self.auth)} if self.auth else {}
+        requests[Stage.PORT] = b"REPLCONF", b"listening-port", b"%d" % self.port
+        if self.announce_ip:
+            requests[Stage.ADDRESS] = b"REPLCONF", b"ip-address", self.announce_ip.encode()
+        requests[Stage.CAPABILITIES] = b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"
+        if self.release:
+            requests[Stage.VERSION] = b"REPLCONF", b"version", self.release.encode()
+        if self.node_id:
+            requests[Stage.NODE_ID] = b"REPLCONF", b"SET-CLUSTER-NODE-ID", self.node_id.encode()
+        return requests
 
 
 @dataclass
@@ -80,7 +100,8 @@ class Handshake:
     def __init__(
         self, introduction: Introduction, position: tuple[str, int] | None, *, is_failover: bool = False
     ) -> None:
-        self._introduction = introduction
+        self._requests = introduction.requests()
+        self._next_stages = iter(self._requests)
         self._position = position
         self._is_failover = is_failover
         self.stage = Stage.PING
@@ -98,42 +119,23 @@ class Handshake:
 
     def receive(self, line: bytes) -> Step:
         """Process a reply line, given without its line break."""
-        match self.stage:
-            case Stage.PING:
-                return self._pong(line)
-            case Stage.AUTH:
-                if line[:1] == b"-":
-                    return _failed(f"Unable to AUTH to MASTER: {_text(line)}")
-                self.stage = Stage.PORT
-                return Step()
-            case Stage.PORT:
-                self.stage = Stage.ADDRESS if self._introduction.announce_ip else Stage.CAPABILITIES
-                return _noted("listening-port", line)
-            case Stage.ADDRESS:
-                self.stage = Stage.CAPABILITIES
-                return _noted("ip-address", line)
-            case Stage.CAPABILITIES:
-                step = _noted("capa", line)
-                self.stage = Stage.PSYNC
-                self._psync(step)
-                return step
-            case Stage.PSYNC:
-                return self._answer(line)
+        if self.stage is Stage.PING:
+            return self._pong(line)
+        if self.stage is Stage.PSYNC:
+            return self._answer(line)
+        if self.stage is Stage.AUTH and line[:1] == b"-":
+            return _failed(f"Unable to AUTH to MASTER: {_text(line)}")
+        step = _noted(self.stage.value, line)
+        self.stage = next(self._next_stages, Stage.PSYNC)
+        if self.expects_psync_reply:
+            self._psync(step)
+        return step
 
     def _pong(self, line: bytes) -> Step:
         if line[:1] != b"+" and not line.startswith(_ASKS_FOR_AUTH):
             return _failed(f"Error reply to PING from master: '{_text(line)}'")
-        introduction = self._introduction
-        requests = [
-            encode_request(b"REPLCONF", b"listening-port", b"%d" % introduction.port),
-            encode_request(b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"),
-        ]
-        if introduction.announce_ip:
-            requests.insert(1, encode_request(b"REPLCONF", b"ip-address", introduction.announce_ip.encode()))
-        self.stage = Stage.PORT
-        if introduction.auth:
-            requests.insert(0, encode_request(b"AUTH", *introduction.auth))
-            self.stage = Stage.AUTH
+        self.stage = next(self._next_stages)
+        requests = [encode_request(*words) for words in self._requests.values()]
         return Step(b"".join(requests), ["Master replied to PING, replication can continue..."])
 
     def _psync(self, step: Step) -> None:

@@ -56,6 +56,12 @@ class Replica:
     """REPLCONF rdb-only: the replica disconnects after the data set."""
     wanted_parts: frozenset[bytes] | None = None
     """REPLCONF rdb-filter-only: the only parts of the data that the replica wants; None for everything."""
+    wants_uncompressed: bool = False
+    """REPLCONF rdb-no-compress: the replica prefers a data set without compressed strings."""
+    version: tuple[int, ...] = ()
+    """REPLCONF version: the replica's release of Valkey, such as (9, 1, 2); empty for Redis."""
+    node_id: str = ""
+    """REPLCONF set-cluster-node-id: the replica's id in the cluster."""
     is_old: bool = False
     """The replica used SYNC, not PSYNC: it expects no +FULLRESYNC and sends no acknowledgements."""
     state: ReplicaState | None = None

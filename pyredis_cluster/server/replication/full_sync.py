@@ -164,6 +164,8 @@ class FullSync:
 
     def _start_diskless(self, outputs: list[ReplicaOutput]) -> None:
         options = self._server.persistence.options()
+        if all(output.replica.wants_uncompressed for output in outputs):
+            options = replace(options, compress=False)
         for output in outputs:
             self._set_up(output, self._state.replication.offset)
         mark = b"%040x" % self._state.random.getrandbits(160)

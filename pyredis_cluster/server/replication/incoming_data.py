@@ -1,9 +1,9 @@
 """Receives the dataset of a full sync, and loads it.
 
 Usually it is stored in a file. When that is complete, the old dataset is dropped and the file is loaded. With
-`repl-diskless-load`, the dataset is loaded while it arrives: into the empty databases (`on-empty-db`), or
-beside the old dataset, which is dropped at the end (`swapdb`). If the sync fails before the old dataset is
-dropped, the server keeps it.
+`repl-diskless-load`, the dataset is loaded while it arrives: into the empty databases (`on-empty-db`), after
+the old dataset was dropped (`flushdb`, `flush-before-load`), or beside the old dataset, which is dropped at
+the end (`swapdb`). If the sync fails before the old dataset is dropped, the server keeps it.
 """
 
 from __future__ import annotations
@@ -66,9 +66,10 @@ class IncomingData:
         server = self._server
         self._is_same_history = is_same_history
         self._has_failed = False
-        self._is_swapping = server.config.text("repl-diskless-load") == "swapdb"
-        is_empty = not server.state.keyspace.key_count()
-        if self._is_swapping or (is_empty and server.config.text("repl-diskless-load") == "on-empty-db"):
+        mode = server.config.text("repl-diskless-load")
+        self._is_swapping = mode == "swapdb"
+        needs_file = mode == "disabled" or (mode == "on-empty-db" and server.state.keyspace.key_count())
+        if not needs_file:
             self._arriving = ArrivingData(self._hold)
             return True
         # The run id makes the name unique, as several servers of this process may use the same directory.

@@ -16,6 +16,7 @@ from pyredis_cluster.server.net.outgoing import OutgoingConnection, reason_of
 from pyredis_cluster.server.replication import primary_stream
 from pyredis_cluster.server.replication.incoming_data import IncomingData
 from pyredis_cluster.server.replication.primary_stream import PrimaryStream
+from pyredis_cluster.version import has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.replication.effects import Effect
@@ -69,13 +70,15 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._server.work(self._introduce)
 
     def _introduce(self) -> None:
-        config = self._config
+        config, cluster = self._config, self._state.cluster
         password = config.data("masterauth")
         user = config.data("masteruser")
         introduction = Introduction(
             port=config.integer("replica-announce-port") or config.replication_port,
             auth=((user, password) if user else (password,)) if password else (),
             announce_ip=config.text("replica-announce-ip"),
+            release=config.release if is_valkey(config.version) else "",
+            node_id=cluster.my_id if cluster is not None and has(config.version, "valkey-9.0.0") else "",
         )
         self._side.connected(introduction, self._now_s())
         self.carry_out()
