@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import os
 import sys
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -18,6 +19,7 @@ from pyredis_cluster.cli.up_member import LocalNode
 from pyredis_cluster.cli.up_options import READY_S, NodePlan, UpOptions, node_config
 from pyredis_cluster.cli.up_report import NodeReport, cannot_save, complain, report_of
 from pyredis_cluster.cli.up_shape import UpError
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.groups.local_cluster import LocalCluster
 from pyredis_cluster.server.groups.readiness import is_ready
@@ -29,12 +31,17 @@ from pyredis_cluster.server.system_clock import SystemClock
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
     from pyredis_cluster.testing.clock import Clock
 
 _POLL_S = 0.005
 _MOST_WARNINGS = 5
+_LAST_CLUSTER_PORT = 55535
+_FIXED_PORTS = CommandError(
+    "ERR a node cannot be replaced with --dir, which remembers the ports of the nodes"
+)
 
 
 class Lines:
@@ -147,11 +154,9 @@ class LocalFleet:
         self._clock: ServerClock = SystemClock()
         self._may_fail = node_config(options, plans[0]).text("enable-fault-command") != "no"
         time = self._make_movable(loop) if self._may_fail else None
-        self._server_group = LocalServerGroup(lambda: self._nodes, time)
-        self._nodes = [
-            LocalNode(options.host, node.port, functools.partial(self._make, node), self._replaced)
-            for node in plans
-        ]
+        self._server_group = LocalServerGroup(lambda: self._nodes, time, self._replace)
+        self._directory = os.path.dirname(plans[0].home)
+        self._nodes = [self._new_node(node) for node in plans]
         self._servers += [node.server for node in self._nodes]
         handle_continuing(loop, self._servers)
         ShortCollections(loop, self._servers).begin()
@@ -168,6 +173,9 @@ class LocalFleet:
         self._clock = MovableClock(movable)
         return Clock(movable, self._clock, self._servers)
 
+    def _new_node(self, node: NodePlan) -> LocalNode:
+        return LocalNode(self._options.host, node.port, functools.partial(self._make, node), self._restarted)
+
     def _make(self, node: NodePlan) -> UpServer:
         config = (sentinel_config if node.is_sentinel else node_config)(self._options, node)
         log, self._warnings[node.port] = start_log(config, node, self._lines, self._clock)
@@ -183,9 +191,42 @@ class LocalFleet:
             server.state.faults.server_group = self._server_group
         return server
 
-    def _replaced(self, ended: UpServer, started: UpServer) -> None:
+    def _restarted(self, ended: UpServer, started: UpServer) -> None:
         self._servers[self._servers.index(ended)] = started
         self._cluster.servers[self._cluster.servers.index(ended)] = started
+
+    async def _replace(self, node: LocalNode, schedule: Schedule) -> tuple[LocalNode, int]:
+        """Replace a node. Returns its successor and the number of connections that had to be closed."""
+        from pyredis_cluster.testing.membership import replace_in_cluster, replace_standalone
+
+        if not self._options.shape.is_cluster:
+            return node, await replace_standalone(node, schedule)
+        if self._options.directory is not None:
+            raise _FIXED_PORTS
+        result = await replace_in_cluster(node, self._nodes, self._add_node, schedule)
+        self._nodes.remove(node)
+        self._servers.remove(node.server)
+        self._cluster.servers.remove(node.server)
+        return result
+
+    async def _add_node(self) -> LocalNode:
+        """Start a cluster node on the next free port, and introduce it to the others."""
+        from pyredis_cluster.testing.membership import introduce
+        from pyredis_cluster.testing.ports import PortReservation
+
+        others = [node for node in self._nodes if node.is_up]
+        ports = range(max(node.port for node in self._nodes) + 1, _LAST_CLUSTER_PORT + 1)
+        with contextlib.closing(PortReservation(1, with_bus=True, among=ports, in_order=True)) as reserved:
+            port = reserved.ports[0]
+            home = os.path.join(self._directory, str(port))
+            os.makedirs(home, exist_ok=True)
+            node = self._new_node(NodePlan(port, home, "", tls=self._options.tls))
+            await node.server.start()
+        self._nodes.append(node)
+        self._servers.append(node.server)
+        self._cluster.servers.append(node.server)
+        await introduce(node, others)
+        return node
 
     async def start(self) -> None:
         """Start all nodes and wait until they are ready. Raises UpError."""

@@ -79,7 +79,7 @@ def fault_reply(call: Call, argv: list[bytes]) -> Reply:
     if action in _WITH_ARGUMENT:
         made.argument = _next(words)
         if action is not Action.ERROR:
-            _address(made.argument)
+            parse_address(made.argument)
     for option in words:
         _take_option(made, option.upper(), words)
     return faults_of(call).begin(made)
@@ -122,7 +122,7 @@ def fault_wire(call: Call, argv: list[bytes]) -> Reply:
         elif name == b"KIND" and value.upper() in _KINDS:
             kinds.add(value.decode().lower())
         elif name == b"PEER":
-            settings["peer"] = _address(value)
+            settings["peer"] = parse_address(value)
         else:
             raise SYNTAX_ERROR
     if not settings.keys() - {"peer", "only"}:
@@ -145,7 +145,8 @@ def _probability(word: bytes) -> float:
     return probability
 
 
-def _address(word: bytes) -> tuple[str, int]:
+def parse_address(word: bytes) -> tuple[str, int]:
+    """The parts of `host:port`. Raises CommandError."""
     host, colon, port = word.decode("latin-1").rpartition(":")
     if not colon or not host or not port.isdecimal():
         raise _BAD_ADDRESS
@@ -158,7 +159,7 @@ def _take_option(made: ReplyFault, option: bytes, words: Iterator[bytes]) -> Non
     elif option == b"KEY":
         made.key = _next(words)
     elif option == b"SLOT":
-        first, last = _slots(words)
+        first, last = parse_slot_range(words)
         made.slots = ALL_SLOTS[first : last + 1]
     else:
         _take_frequency(made, option, _next(words))
@@ -173,7 +174,8 @@ def _take_frequency(made: RequestFault, option: bytes, value: bytes) -> None:
         raise SYNTAX_ERROR
 
 
-def _slots(words: Iterator[bytes]) -> tuple[int, int]:
+def parse_slot_range(words: Iterator[bytes]) -> tuple[int, int]:
+    """Read a first and a last slot. Raises CommandError."""
     first, last = (integer_between(_next(words), 0, SLOT_COUNT - 1, _BAD_SLOT) for _ in range(2))
     if first > last:
         raise _BAD_SLOT
@@ -217,9 +219,9 @@ def fault_topology(call: Call, argv: list[bytes]) -> Reply:
         elif name == b"NOHOSTS":
             no_hosts = True
         elif name == b"SLOTS":
-            owners.append((_slots(words), _address(_next(words))))
+            owners.append((parse_slot_range(words), parse_address(_next(words))))
         elif name == b"WITHOUT":
-            without.append(_address(_next(words)))
+            without.append(parse_address(_next(words)))
         else:
             _take_frequency(made, name, _next(words))
     made.topology = FalseTopology(is_stale, tuple(owners), tuple(without), no_hosts)

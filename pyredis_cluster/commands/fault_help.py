@@ -51,6 +51,11 @@ WIRE <option> <value> [<option> <value>]...
       Connections of that kind, and of others that are named so.
     * PEER <address>
       Connections that this server makes to the one at that address.
+NOTIFY <notification>
+    Send a maintenance notification, and do nothing else. Notifications are:
+    * MOVING <seconds> [<address>]
+    * MIGRATING [<seconds>], MIGRATED, FAILING_OVER [<seconds>], FAILED_OVER
+    * SMIGRATING <slots>, SMIGRATED <source> <target> <slots> [...]
 LIST
     Return the active faults.
 HEAL [<id> ...]
@@ -65,6 +70,9 @@ NODE <port> <action>
       Start again; reply when it serves.
     * PAUSE [<milliseconds>], RESUME
       Do nothing for so long, or until told.
+    * REPLACE [PAUSE <milliseconds>] [GRACE <seconds>]
+      Replace it, with maintenance notifications. Writes wait during PAUSE, and
+      old connections are closed after GRACE.
 PARTITION <port> [<port> ...] [ONEWAY]
     Let nothing pass between these nodes and all others, or not to the others.
 CLOCK ADVANCE <milliseconds>

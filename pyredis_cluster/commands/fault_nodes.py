@@ -7,7 +7,8 @@ from collections.abc import Callable
 from pyredis_cluster.commands.fault import FLAGS, SINCE, fault, faults_of
 from pyredis_cluster.execution.blocking import Blocked
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.interfaces.server_group import ServerGroup
+from pyredis_cluster.execution.interfaces.server_group import ServerGroup, replacement_reply
+from pyredis_cluster.execution.maintenance.replacement import Schedule, replace_endpoint
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_between
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
@@ -21,6 +22,8 @@ _BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years"
 _CANNOT_WAIT_FOR_TIME = CommandError("ERR time cannot be moved inside a transaction")
 _ALONE = CommandError("ERR this node knows of no others in its process")
 _CANNOT_WAIT = CommandError("ERR a node cannot be started inside a transaction")
+_CANNOT_REPLACE = CommandError("ERR a node cannot be replaced inside a transaction")
+_BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
 _FOR_EVER_MS = float("inf")
 
 
@@ -29,19 +32,24 @@ _FOR_EVER_MS = float("inf")
     arity=-4,
     flags=FLAGS,
     since=SINCE,
-    syntax="port KILL | START | RESTART | PAUSE [milliseconds] | RESUME",
-    summary="Stops, starts or pauses a node in this process.",
+    syntax=(
+        "port KILL | START | RESTART | PAUSE [milliseconds] | RESUME"
+        " | REPLACE [PAUSE milliseconds] [GRACE seconds]"
+    ),
+    summary="Stops, starts, pauses or replaces a node in this process.",
 )
 def fault_node(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT NODE port <KILL | START | RESTART | PAUSE [milliseconds] | RESUME>
+    """FAULT NODE port <KILL | START | RESTART | PAUSE [milliseconds] | RESUME | REPLACE [option value]...>
 
     OK; after START and RESTART it is sent when the node accepts clients again. There is no reply if a client
     kills the node it is connected to. Raises an error if there is no such node, or if it is in the wrong
-    state.
+    state. `_replace` describes REPLACE.
     """
-    server_group = _server_group(call)
     port = integer_between(argv[2], 1, _LAST_PORT, _BAD_PORT)
     action, arguments = argv[3].upper(), argv[4:]
+    if action == b"REPLACE":
+        return _replace(call, argv, port, _schedule(arguments))
+    server_group = _server_group(call)
     if action == b"PAUSE" and len(arguments) <= 1:
         server_group.pause(port, _duration_ms(arguments))
         return OK
@@ -60,6 +68,35 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
     else:
         raise SYNTAX_ERROR
     return OK
+
+
+def _schedule(options: list[bytes]) -> Schedule:
+    if len(options) % 2:
+        raise SYNTAX_ERROR
+    durations = {}
+    for name, value in zip(options[::2], options[1::2], strict=True):
+        if name.upper() == b"PAUSE":
+            durations["pause_ms"] = integer_between(value, 0, _MOST_MS, _BAD_DURATION)
+        elif name.upper() == b"GRACE":
+            durations["grace_s"] = integer_between(value, 1, _MOST_MS // 1000, _BAD_GRACE)
+        else:
+            raise SYNTAX_ERROR
+    return Schedule(**durations)
+
+
+def _replace(call: Call, argv: list[bytes], port: int, schedule: Schedule) -> Reply:
+    """Replace a node, then reply with the `port` of its successor and the number of `closed` connections."""
+    if call.session.deny_blocking:
+        raise _CANNOT_REPLACE
+    server = call.server
+
+    def begin(done: Callable[[Reply], object]) -> None:
+        if server.cluster is None and port == server.config.client_port:  # this needs no server group
+            replace_endpoint(server, schedule, lambda closed: done(replacement_reply(port, closed)))
+        else:
+            _server_group(call).replace(port, schedule, done)
+
+    return _wait(call, argv, begin)
 
 
 def _wait(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], object]], None]) -> Reply:

@@ -58,6 +58,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.scripting import Scripting
     from pyredis_cluster.execution.interfaces.sentinel import Sentinel
     from pyredis_cluster.execution.interfaces.snapshots import Snapshots
+    from pyredis_cluster.execution.maintenance.notifier import Notifier
     from pyredis_cluster.execution.tracking import Tracking
     from pyredis_cluster.protocol.slots import ServedSlots
     from pyredis_cluster.system import Clock, Random
@@ -137,6 +138,8 @@ class ServerState:
         self.served_slots: ServedSlots | None = None
         self.faults: Faults | None = None
         """The faults that tests have requested; None without `enable-fault-command`."""
+        self.maintenance: Notifier | None = None
+        """Sends maintenance notifications; None without `maint-notifications`."""
         self.sentinel: Sentinel | None = None
         """None unless this server is a sentinel."""
         self.scripting: Scripting | None = None
@@ -194,6 +197,10 @@ class ServerState:
         self.local_expiry = LocalExpiry(self)
         self.eviction = Eviction(self)
         follow_configuration(self)
+        if config.flag("maint-notifications"):
+            from pyredis_cluster.execution.maintenance import notifier
+
+            self.maintenance = notifier.Notifier(self)
 
     def _renew_slow_threshold(self) -> None:
         """Set `slow_ns` to the lower of the slow log's and the latency monitor's thresholds."""
@@ -233,6 +240,8 @@ class ServerState:
         self.pauses.forget(session)
         if self.tracking is not None:
             self.tracking.disable(session)
+        if self.maintenance is not None:
+            self.maintenance.unsubscribe(session)
         self.outboxes.pop(session, None)
         self.propagation.writers.pop(session, None)
         if self.replicas is not None:

@@ -490,8 +490,13 @@ def _commands_of(config: Config) -> Mapping[bytes, Command]:
         from pyredis_cluster.commands.sentinel_table import sentinel_commands
 
         return sentinel_commands(commands)
+    if config.flag("maint-notifications"):
+        from pyredis_cluster.commands.maintenance import maintenance
+        from pyredis_cluster.execution.additions import with_additions
+
+        commands = with_additions(commands, [maintenance], config.version)
     if config.text("enable-fault-command") != "no":
-        import pyredis_cluster.commands.fault_nodes  # noqa: F401
+        from pyredis_cluster.commands import fault_nodes, fault_notify  # noqa: F401
         from pyredis_cluster.commands.fault import fault
 
         return {**commands, **fault.commands}

@@ -44,6 +44,15 @@ class AwaitableNode(RemoteNode):
         """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
         await self._thread.wait(self._node.restart())
 
+    async def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
+        """Replace this server as a hosted Redis service does: send MIGRATING, MIGRATED and MOVING.
+
+        Address and data stay. Writes wait for `pause_s` seconds. Then clients have `grace_s` seconds to
+        reconnect. Returns the number of old connections that were still open, and were closed. Raises
+        CommandError without `maint-notifications`, and RuntimeError if the server is down or in a cluster.
+        """
+        return await self._thread.wait(self._node.replace(pause_s=pause_s, grace_s=grace_s))
+
     def client(self, **options: Any) -> Redis:
         """An asynchronous redis-py client of this server.
 
@@ -114,6 +123,18 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """
         primary = self._node_of(replica_of) if replica_of is not None else None
         return self._handle(await self._thread.wait(self._cluster.add_node(replica_of=primary)))
+
+    async def replace_node(
+        self, node: AwaitableClusterNode, *, pause_s: float = 0, grace_s: int = 5
+    ) -> AwaitableClusterNode:
+        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes wait for
+        `pause_s` seconds. `node` ends when its clients have left, or after `grace_s` seconds. Raises
+        CommandError without `maint-notifications`, RuntimeError if the node is down, and TimeoutError.
+        """
+        work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
+        return self._handle(await self._thread.wait(work))
 
     async def move_slots(self, slots: Iterable[int], to: AwaitableClusterNode) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cluster.initial_config import NewNode, initial_nodes_confs
 from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.server.groups.local_cluster import LocalCluster
 from pyredis_cluster.server.groups.server_group import cut
 from pyredis_cluster.testing.blocking import BlockingCluster
 from pyredis_cluster.testing.cluster_node import ClusterNode, slot_of, view_of
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.membership import introduce, promote, replace_in_cluster
 from pyredis_cluster.testing.node import Surroundings, until
 from pyredis_cluster.testing.obstacles import obstacles
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_real_names
@@ -29,10 +31,7 @@ _NOT_TO_SET = {
     "port": "there is `ports` for them",
     "cluster-enabled": "it is one",
 }
-_ACQUAINTED_S = 30.0
 _COMPLAINTS_SHOWN = 10
-_FAIL_OVER_S = 6.0
-"""How long one attempt of a failover may take. After that time the replica gives up."""
 _CAUGHT_UP_S = 30.0
 _REFRESH_INTERVAL = "topology_refresh_min_interval"
 
@@ -81,6 +80,7 @@ class Cluster(Hosted[ClusterNode]):
         )
         self._primary_count = primaries
         self._ports_had: set[int] = set()
+        self._first_nodes: tuple[ClusterNode, ...] = ()
         self._nodes_conf: list[str] = []
         self._first_view: frozenset[tuple[str, str, bytes]] = frozenset()
         self._directives: dict[str, DirectiveValue] = {
@@ -96,6 +96,7 @@ class Cluster(Hosted[ClusterNode]):
     async def _make(self, surroundings: Surroundings, ports: Sequence[int]) -> None:
         self._ports_had.update(ports)
         self.nodes = [ClusterNode(surroundings, port, self._directives) for port in ports]
+        self._first_nodes = tuple(self.nodes)
         self._nodes_conf = initial_nodes_confs(
             [self._new_node(node) for node in self.nodes],
             self._primary_count,
@@ -127,9 +128,10 @@ class Cluster(Hosted[ClusterNode]):
         time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
         fails.
         """
-        for node in self.nodes[self._count :]:
-            node.kill()
-        del self.nodes[self._count :]
+        for node in self.nodes:
+            if node not in self._first_nodes:
+                node.kill()
+        self.nodes = list(self._first_nodes)
         self.heal()
         if self._is_as_at_first():
             for node in self.nodes:
@@ -317,26 +319,27 @@ class Cluster(Hosted[ClusterNode]):
         self._ports_had.add(node.port)
         self.nodes.append(node)
         await node.start()
-        # Accept writes at once. A primary refuses them for a while after a restart, since a replica may have
-        # replaced it, but this node is new.
-        node.cluster.settings.writable_delay_ms = 0
-        others = [other for other in self.nodes if other.is_up and other is not node]
-        for other in others:
-            node.cluster.meet(other.host, other.port, other.port + BUS_PORT_OFFSET)
-        everyone = {each.node_id for each in (node, *others)}
-        await until(
-            lambda: all(everyone <= set(each.core.state.nodes) for each in (node, *others)),
-            _ACQUAINTED_S,
-            "the nodes know each other",
-        )
-        # While the new node was alone, it seemed to be cut off from most primaries. After a partition, such a
-        # node refuses requests for a while. Skip that delay.
-        node.core.state.minority_ms = 0
-        await until(lambda: node.core.ok, _ACQUAINTED_S, "the new node finds the cluster ok")
+        await introduce(node, [other for other in self.nodes if other.is_up and other is not node])
         if replica_of is not None:
             node.cluster.replicate(replica_of.node_id)
             node.cluster.announce()
         return node
+
+    async def replace_node(self, node: ClusterNode, *, pause_s: float = 0, grace_s: int = 5) -> ClusterNode:
+        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes wait for
+        `pause_s` seconds. `node` ends when its clients have left, or after `grace_s` seconds. Raises
+        CommandError without `maint-notifications`, RuntimeError if the node is down, and TimeoutError.
+        """
+        successor, _ = await self._replace(node, Schedule(round(1000 * pause_s), grace_s))
+        return successor
+
+    async def _replace(self, node: ClusterNode, schedule: Schedule) -> tuple[ClusterNode, int]:
+        successor, closed = await replace_in_cluster(node, self.nodes, self.add_node, schedule)
+        self.nodes.remove(successor)
+        self.nodes[self.nodes.index(node)] = successor
+        return successor, closed
 
     async def move_slots(self, slots: Iterable[int], to: ClusterNode) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
@@ -408,20 +411,7 @@ class Cluster(Hosted[ClusterNode]):
         node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
         `limit_s` seconds.
         """
-        attempts = max(1, round(limit_s / _FAIL_OVER_S))
-        for left in reversed(range(attempts)):
-            replica.cluster.fail_over(force=force, takeover=False)
-            try:
-                await until(
-                    lambda: replica.is_up and not replica.is_replica,
-                    limit_s / attempts,
-                    "the replica is a primary",
-                )
-                return
-            except TimeoutError:
-                # The replica gives up if the votes come too late, as on a busy machine: try again.
-                if not left:
-                    raise
+        await promote(replica, force=force, limit_s=limit_s)
 
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.

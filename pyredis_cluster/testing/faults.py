@@ -15,6 +15,7 @@ from pyredis_cluster.execution.faults import (
     TopologyFault,
 )
 from pyredis_cluster.execution.wire_trouble import Address, WireTrouble
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.net.network import BUS, CLIENT, REPLICATION, SENTINEL
 
 if TYPE_CHECKING:
@@ -213,6 +214,27 @@ class NodeFaults:
         if told == FalseTopology():
             raise ValueError("what is to be false: stale, slots, without or no_hosts?")
         return self._begin(TopologyFault(cluster, told, times, probability))
+
+    def notify(self, name: str, *arguments: str | int) -> int:
+        """Send a maintenance notification, such as `notify("MOVING", 15)`, and do nothing else.
+
+        The arguments are those of FAULT NOTIFY. Returns the number of clients that got it. Raises ValueError
+        for invalid arguments, and without the directive `maint-notifications`.
+        """
+        from pyredis_cluster.commands.fault_notify import notify
+
+        state = self._server.state
+
+        def send() -> int:
+            state.update_time()
+            count = notify(state, name.upper().encode(), [str(each).encode() for each in arguments])
+            state.flush_outboxes()
+            return count
+
+        try:
+            return int(self._call(send))
+        except CommandError as error:
+            raise ValueError(str(error).removeprefix("ERR ")) from None
 
     def drop_connections(self, wire: str = "client") -> int:
         """Close all connections of one kind once, and return their number.

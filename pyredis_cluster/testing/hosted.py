@@ -18,6 +18,7 @@ from pyredis_cluster.testing.ports import PortReservation
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
     from pyredis_cluster.server.tls.certificates import Certificates
 
 _NodeT = TypeVar("_NodeT", bound=Node)
@@ -63,7 +64,9 @@ class Hosted(ABC, Generic[_NodeT]):
         tries = _STARTS_TRIED if self._ports is None else 1
         while True:
             self._surroundings = Surroundings(running_loop(), seed=self._seed)
-            self._surroundings.server_group = LocalServerGroup(lambda: self.nodes, self._surroundings.time)
+            self._surroundings.server_group = LocalServerGroup(
+                lambda: self.nodes, self._surroundings.time, self._replace
+            )
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
             tries -= 1
@@ -81,6 +84,10 @@ class Hosted(ABC, Generic[_NodeT]):
                 raise
             else:
                 return
+
+    async def _replace(self, node: _NodeT, schedule: Schedule) -> tuple[_NodeT, int]:
+        """Replace a server. Returns its successor and the number of connections that had to be closed."""
+        return node, await node.replace(pause_s=schedule.pause_ms / 1000, grace_s=schedule.grace_s)
 
     def _create_certificates(self) -> Certificates:
         # Imported here, as most tests need no certificates.

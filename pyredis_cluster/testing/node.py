@@ -322,6 +322,8 @@ class Node:
         for command in ("ACL LOG RESET", "CONFIG RESETSTAT", "SLOWLOG RESET", "LATENCY RESET"):
             self.run(*command.split())
         state = self.server.state
+        if state.maintenance is not None:
+            state.maintenance.forget_history()
         if state.scripting is not None:
             self.run("SCRIPT", "FLUSH")
         if not self.is_replica:
@@ -361,6 +363,20 @@ class Node:
         """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
         self.stop()
         await self.start()
+
+    async def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
+        """Replace this server as a hosted Redis service does: send MIGRATING, MIGRATED and MOVING.
+
+        Address and data stay. Writes wait for `pause_s` seconds. Then clients have `grace_s` seconds to
+        reconnect. Returns the number of old connections that were still open, and were closed. Raises
+        CommandError without `maint-notifications`, and RuntimeError if the server is down or in a cluster.
+        """
+        from pyredis_cluster.execution.maintenance.replacement import Schedule
+        from pyredis_cluster.testing.membership import replace_standalone
+
+        if self.server.cluster is not None:
+            raise RuntimeError("a node of a cluster is replaced with `replace_node` of the cluster")
+        return await replace_standalone(self, Schedule(round(1000 * pause_s), grace_s))
 
     def pause(self, seconds: float = math.inf) -> None:
         """Suspend the server as SIGSTOP does, for some seconds or until `resume`. Connections stay open.

@@ -23,14 +23,16 @@ _ADDRESS = "127.0.0.1"
 class PortReservation:
     """Reserves `count` free ports until `close`; with `with_bus`, also the cluster bus port of each.
 
-    Raises RuntimeError if `among` has too few free ports.
+    With `in_order`, they are the first free ones. Raises RuntimeError if `among` has too few free ports.
     """
 
-    def __init__(self, count: int, *, with_bus: bool = False, among: range = PORTS) -> None:
+    def __init__(
+        self, count: int, *, with_bus: bool = False, among: range = PORTS, in_order: bool = False
+    ) -> None:
         self.ports: list[int] = []
         self._holders = contextlib.ExitStack()
         # No seed is needed, as the result of a test does not depend on its port numbers.
-        start = random.randrange(len(among))
+        start = 0 if in_order else random.randrange(len(among))
         for at in range(len(among)):
             port = among[(start + at) % len(among)]
             if len(self.ports) == count:

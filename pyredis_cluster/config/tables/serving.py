@@ -116,6 +116,13 @@ SECURITY: list[Directive] = [
         immutable=True,
         hidden=True,
     ),
+    yes_no(
+        "maint-notifications",
+        False,
+        "Offer CLIENT MAINT_NOTIFICATIONS, which only the commercial Redis products have.",
+        immutable=True,
+        hidden=True,
+    ),
     choice(
         "enable-module-command",
         "no",

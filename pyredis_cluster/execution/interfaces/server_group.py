@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.protocol.reply import Reply
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 
 class ServerGroup(Protocol):
@@ -29,6 +32,9 @@ class ServerGroup(Protocol):
     def resume(self, port: int) -> None:
         """End the pause of a server."""
 
+    def replace(self, port: int, schedule: Schedule, done: Callable[[Reply], object]) -> None:
+        """Replace a server, with maintenance notifications. `done` gets the result, or an error."""
+
     def partition(self, ports: Collection[int], *, one_way: bool) -> None:
         """Stop all data between these servers and all others.
 
@@ -43,3 +49,8 @@ class ServerGroup(Protocol):
 
     def heal(self) -> int:
         """End all faults and pauses of all servers. Returns the number of faults."""
+
+
+def replacement_reply(port: int, closed: int) -> dict[bytes, int]:
+    """The reply of FAULT NODE REPLACE: the successor's port, and how many connections had to be closed."""
+    return {b"port": port, b"closed": closed}

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.server.cluster.maintenance import ClusterMaintenance
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.net.network import Wire
     from pyredis_cluster.system import Disk
@@ -110,6 +111,11 @@ class ClusterDriver(Cluster):
         state.cluster = self
         state.served_slots = self.core.served
         state.pubsub.forwards.append(self._forward)
+        self.maintenance: ClusterMaintenance | None = None
+        if state.maintenance is not None:
+            from pyredis_cluster.server.cluster import maintenance
+
+            self.maintenance = maintenance.ClusterMaintenance(self.core, state.maintenance)
         self._is_started = False
         self.flush()
         if self.bus.is_closed:
@@ -201,6 +207,8 @@ class ClusterDriver(Cluster):
         for delivery in ready.deliveries:
             deliver = pubsub.publish_to_shard if delivery.sharded else pubsub.publish
             deliver(delivery.channel, delivery.message)
+        if self.maintenance is not None:
+            self.maintenance.update()
         for event in ready.events:
             carry_out(self._state, self.core, event)
         if self._state.observer is not None:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Collection, Coroutine, Iterable
-from typing import Any, Protocol
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable
+from typing import TYPE_CHECKING, Any, Protocol
 
-from pyredis_cluster.execution.interfaces.server_group import ServerGroup
+from pyredis_cluster.execution.interfaces.server_group import ServerGroup, replacement_reply
 from pyredis_cluster.execution.wire_trouble import WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -15,9 +15,13 @@ from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 from pyredis_cluster.server.server import Server
 
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
+
 _BETWEEN_SERVERS = frozenset((BUS, REPLICATION, SENTINEL))
 _NOT_STARTED = CommandError("ERR the node cannot be started: its log says why")
 _NO_TIME = CommandError("ERR the time of these nodes cannot be moved")
+_NO_REPLACEMENT = CommandError("ERR these nodes cannot be replaced")
 _MAY_NOT_FAIL = CommandError("ERR not all of these nodes may have faults")
 
 
@@ -64,9 +68,16 @@ class LocalServerGroup(ServerGroup):
     """The servers that the command FAULT can stop, start, pause and disconnect.
 
     `members` returns the current servers. `time` is their clock, or None if it cannot be advanced.
+    `replace` replaces a member, and returns its successor and the number of connections that were closed.
     """
 
-    def __init__(self, members: Callable[[], Iterable[Member]], time: Advancing | None = None) -> None:
+    def __init__(
+        self,
+        members: Callable[[], Iterable[Member]],
+        time: Advancing | None = None,
+        replace: Callable[[Any, Schedule], Awaitable[tuple[Member, int]]] | None = None,
+    ) -> None:
+        self._replace = replace
         self._members = members
         self._time = time
         self._work: set[asyncio.Task[None]] = set()
@@ -96,6 +107,11 @@ class LocalServerGroup(ServerGroup):
     def resume(self, port: int) -> None:
         self._member(port, is_up=True).resume()
 
+    def replace(self, port: int, schedule: Schedule, done: Callable[[Reply], object]) -> None:
+        if self._replace is None:
+            raise _NO_REPLACEMENT
+        self._do(_report(self._replace(self._member(port, is_up=True), schedule), done))
+
     def partition(self, ports: Collection[int], *, one_way: bool) -> None:
         some = [self._member(port, is_up=True) for port in ports]
         others = [member for member in self._members() if member.is_up and member not in some]
@@ -123,6 +139,19 @@ async def _start(member: Member, done: Callable[[Reply], object]) -> None:
         done(_NOT_STARTED)
     else:
         done(OK)
+
+
+async def _report(replacement: Awaitable[tuple[Member, int]], done: Callable[[Reply], object]) -> None:
+    try:
+        successor, closed = await replacement
+    except CommandError as error:
+        done(error)
+    except StartError:
+        done(_NOT_STARTED)
+    except (RuntimeError, OSError) as error:
+        done(CommandError(f"ERR {error}"))
+    else:
+        done(replacement_reply(successor.port, closed))
 
 
 async def _advance(time: Advancing, seconds: float, done: Callable[[Reply], object]) -> None:

@@ -212,6 +212,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         now_ms = self._state.keyspace.now_ms
         self._failover.request(host, port, timeout_ms=timeout_ms, force=force, now_ms=now_ms)
         self._state.pauses.pause(None, all_commands=False, purpose=PausePurpose.FAILOVER)
+        if self._state.maintenance is not None:
+            self._state.maintenance.starting(b"FAILING_OVER")
 
     def abort_failover(self, reason: str) -> None:
         failover = self._failover
@@ -232,6 +234,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         self._failover.clear()
         self._side.failover_is_over()
         self._state.pauses.unpause(PausePurpose.FAILOVER)
+        if self._state.maintenance is not None:
+            self._state.maintenance.completed(b"FAILED_OVER")
 
     def _check_failover(self, now_ms: int) -> None:
         failover, state = self._failover, self._state

@@ -26,7 +26,7 @@ class Library:
 
     `plain` tests ordinary use, `remote` runs instructions of the driver, `faulty` causes faults itself,
     `caching` is `remote` with client-side caching, `consumers` is a consumer group, and `tls` connects with a
-    certificate.
+    certificate. `maintained` writes while a node is replaced.
     """
 
     name: str
@@ -36,6 +36,7 @@ class Library:
     caching: str = ""
     consumers: str = ""
     tls: str = ""
+    maintained: str = ""
     redis_version: str = "7.2"
     sees: dict[str, Sight] = field(default_factory=dict)
 
@@ -178,6 +179,7 @@ LANGUAGES = (
                 "{python} remote.py redis",
                 consumers="{python} consumers.py {stream}",
                 tls="{python} secure.py",
+                maintained="{python} maintained.py",
                 sees=_REDIS_PY,
             ),
             Library("valkey-py", "{python} with_sync.py valkey"),
@@ -215,13 +217,17 @@ LANGUAGES = (
         "Go",
         "go",
         ("go",),
-        ("go build -o bin/ . ./remote ./faulty ./consumers ./secure", "go -C ../go-v8 build -o plain ."),
+        (
+            "go build -o bin/ . ./remote ./faulty ./consumers ./secure ./maintained",
+            "go -C ../go-v8 build -o plain .",
+        ),
         (
             Library(
                 "go-redis",
                 *("bin/clients", "bin/remote", "bin/faulty"),
                 consumers="bin/consumers {stream}",
                 tls="bin/secure",
+                maintained="bin/maintained",
                 sees=_GO_REDIS,
             ),
             Library("go-redis v8", "../go-v8/plain", redis_version="6.2"),

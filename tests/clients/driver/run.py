@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 
 from pyredis_cluster.server.tls.certificates import certificates_in
-from tests.clients.driver import caching, faults, following
+from tests.clients.driver import caching, faults, following, maintenance
 from tests.clients.driver.libraries import Language, Library
 from tests.clients.driver.parts import BUILT, Parts
 from tests.clients.driver.processes import place, run_command
@@ -82,6 +82,13 @@ class Run(Parts):
                 self._part(f"{library.name}, plainly", partial(self._plain, library, home))
             if library.tls:
                 self._part(f"{library.name}, TLS", partial(self._secure, library, home))
+            for mode in ("single", "cluster") if library.maintained else ():
+                name = f"{library.name}, node replacement, {mode}"
+                self._part(name, partial(self._maintain, library, home, mode))
+
+    def _maintain(self, library: Library, home: Path, mode: str) -> str:
+        with self._clusters:
+            return maintenance.follows_replacement(self._words(library.maintained, home), home, mode)
 
     def _build(self, language: Language, home: Path) -> str:
         for command in language.build:

@@ -43,6 +43,7 @@ ELSEWHERE = {
     "unit/server/test_users.py": "requirepass aclfile acl-pubsub-default",
     "commands/test_acl.py": "acllog-max-len",
     "commands/test_config.py": "enable-protected-configs",
+    "commands/test_maintenance.py": "maint-notifications",
     "commands/test_fault.py": "enable-fault-command",
     "commands/test_personality.py": "redis-version valkey-version",
     "integration/test_program.py": "port bind unixsocket unixsocketperm daemonize supervised pidfile "

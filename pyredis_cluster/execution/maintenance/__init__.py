@@ -1,0 +1,1 @@
+"""Maintenance notifications, which only servers with the directive `maint-notifications` import."""

@@ -1,0 +1,93 @@
+"""Takes clients through the replacement of a server outside a cluster.
+
+In the hosted Redis services, clients talk to a proxy under a fixed name. The data moves first (MIGRATING,
+MIGRATED), then the proxy (MOVING), and both proxies serve the same data until the old one ends. Here one
+server plays both: the connections that exist when MOVING is sent are those of the old proxy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.execution.gate import GATE_REPLICA
+from pyredis_cluster.execution.maintenance.notifier import Notifier, notifier_of
+from pyredis_cluster.protocol.errors import CommandError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.session import Session
+
+_CHECK_INTERVAL_MS: Final = 20
+_IN_PROGRESS = CommandError("ERR the node is already being replaced")
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """The durations of a replacement. Raises ValueError for impossible ones."""
+
+    pause_ms: int = 0
+    """How long writes wait while the data moves."""
+    grace_s: int = 5
+    """How long clients may keep their connections to the old node."""
+
+    def __post_init__(self) -> None:
+        if self.pause_ms < 0:
+            raise ValueError("the pause cannot be negative")
+        if not isinstance(self.grace_s, int) or self.grace_s < 1:
+            raise ValueError("the grace period is a whole number of seconds, at least 1")
+
+
+def begin_replacement(server: ServerState) -> Notifier:
+    """Mark a server as being replaced. Raises CommandError if it already is, or sends no notifications."""
+    notifier = notifier_of(server)
+    if notifier.is_replacing:
+        raise _IN_PROGRESS
+    notifier.is_replacing = True
+    return notifier
+
+
+def replace_endpoint(server: ServerState, schedule: Schedule, done: Callable[[int], object]) -> None:
+    """Start a replacement. `done` gets the number of connections that were closed. Raises CommandError."""
+    notifier = begin_replacement(server)
+
+    def move_clients() -> None:
+        notifier.completed(b"MIGRATED")
+        notifier.moving(schedule.grace_s)
+        drain(server, schedule.grace_s, finish)
+
+    def finish(closed: int) -> None:
+        notifier.is_replacing = False
+        done(closed)
+
+    notifier.starting(b"MIGRATING")
+    server.pauses.pause(schedule.pause_ms, all_commands=False)
+    server.host.call_later(schedule.pause_ms, move_clients)
+
+
+def drain(server: ServerState, grace_s: int, done: Callable[[int], object]) -> None:
+    """Wait until the present clients have disconnected, and close the rest after `grace_s` seconds.
+
+    `done` gets the number of connections that were closed.
+    """
+    deadline_ms = server.keyspace.now_ms + 1000 * grace_s
+    clients = [session for session in server.sessions.values() if _is_application(session)]
+
+    def check() -> None:
+        remaining = [session for session in clients if not session.is_closing]
+        if remaining and server.keyspace.now_ms < deadline_ms:
+            server.host.call_later(_CHECK_INTERVAL_MS, check)
+            return
+        for session in remaining:
+            session.close(after_flush=False)
+        done(len(remaining))
+
+    check()
+
+
+def _is_application(session: Session) -> bool:
+    """Whether a client is neither a replication link nor waiting for the result of FAULT NODE."""
+    if session.blocked is not None and session.blocked.entry.command.name == "fault|node":
+        return False
+    return not (session.gate & GATE_REPLICA or session.obeys)
