@@ -118,7 +118,7 @@ def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
     newest_id = MIN_ID if stream is None else stream.last_id
     last_id = newest_id if argv[4] == b"$" else parse_id(argv[4])
     if stream is None:
-        stream = Stream()
+        stream = Stream(call.keyspace.limits.new_producers())
         call.db.add(key, stream)
         call.server.watches.touch(call.db.index, key)
     if name in stream.groups:

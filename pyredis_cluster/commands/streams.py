@@ -90,7 +90,7 @@ def xadd(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _new_stream(call: Call, key: bytes) -> Stream:
-    stream = Stream()
+    stream = Stream(call.keyspace.limits.new_producers())
     call.db.add(key, stream)
     return stream
 

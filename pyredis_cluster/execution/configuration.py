@@ -30,11 +30,13 @@ _ENCODING_LIMITS = (
     "stream-node-max-bytes",
     "stream-node-max-entries",
 )
+_NEWER_LIMITS = ("stream-idmp-duration", "stream-idmp-maxsize")
 
 
 def follow_configuration(server: ServerState) -> None:
     """Apply the configuration of `server` now and after each change."""
     config = server.config
+    limit_names = (*_ENCODING_LIMITS, *filter(config.has, _NEWER_LIMITS))
 
     def follow(hook: Callable[[], None], *names: str) -> None:
         for name in names:
@@ -43,7 +45,7 @@ def follow_configuration(server: ServerState) -> None:
 
     def limit_encodings() -> None:
         limits = server.keyspace.limits
-        for name in _ENCODING_LIMITS:
+        for name in limit_names:
             setattr(limits, name.replace("-", "_"), config.integer(name))
         limits.set_list_fill(config.integer("list-max-listpack-size"))
 
@@ -104,7 +106,7 @@ def follow_configuration(server: ServerState) -> None:
         "lfu-log-factor",
         "lfu-decay-time",
     )
-    follow(limit_encodings, *_ENCODING_LIMITS)
+    follow(limit_encodings, *limit_names)
     follow(limit_strings, "proto-max-bulk-len")
     follow(limit_tracking, "tracking-table-max-keys")
     follow(notify_events, "notify-keyspace-events")

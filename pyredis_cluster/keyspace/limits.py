@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.keyspace.types.plain_nodes import DEFAULT_PLAIN_BYTES, ListFill
+
+if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.types.stream_producers import Producers
 
 
 @dataclass(slots=True)
@@ -28,6 +32,17 @@ class EncodingLimits:
     stream_node_max_entries: int = 100
     list_plain_bytes: int = DEFAULT_PLAIN_BYTES
     """The length from which a list element gets a node of its own. Only DEBUG changes it."""
+    stream_idmp_duration: int = 0
+    stream_idmp_maxsize: int = 0
+    """Settings that new streams get; 0 in versions without XADD IDMP."""
+
+    def new_producers(self) -> Producers | None:
+        """The `producers` of a new stream."""
+        if not self.stream_idmp_duration:
+            return None
+        from pyredis_cluster.keyspace.types.stream_producers import Producers
+
+        return Producers(self.stream_idmp_duration, self.stream_idmp_maxsize)
 
     def set_list_fill(self, fill: int) -> None:
         """Set `list_max_listpack_size`, to a `ListFill` if DEBUG has changed `list_plain_bytes`."""

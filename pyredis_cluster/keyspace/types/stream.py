@@ -20,6 +20,7 @@ from pyredis_cluster.keyspace.types.value import Value
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.limits import EncodingLimits
+    from pyredis_cluster.keyspace.types.stream_producers import Producers
 
 _STREAM_BYTES = 80
 _GROUP_BYTES = 40
@@ -57,12 +58,13 @@ class Stream(Value):
         "length",
         "max_deleted_id",
         "nodes",
+        "producers",
     )
 
     type_name = b"stream"
     may_change_while_encoded = True
 
-    def __init__(self) -> None:
+    def __init__(self, producers: Producers | None = None) -> None:
         self.lru = 0
         self.nodes: list[StreamNode] = []
         self.length = 0
@@ -71,6 +73,8 @@ class Stream(Value):
         self.max_deleted_id = MIN_ID
         self.entries_added = 0
         self.groups: dict[bytes, StreamGroup] = {}
+        self.producers = producers
+        """None unless the server emulates a version with XADD IDMP."""
         self._read_nodes: list[StreamNode] = []
         """Nodes that keep their entries encoded for replies, in the order in which they began to."""
         self._last_place = 0
@@ -441,7 +445,7 @@ class Stream(Value):
 
     def copy(self) -> Self:
         """An independent copy of the stream and its consumer groups. O(nodes + pending entries)."""
-        made = type(self)()
+        made = type(self)(self.producers and self.producers.copy())
         made.nodes = [node.copy() for node in self.nodes]
         made.length = self.length
         made.last_id = self.last_id

@@ -33,6 +33,7 @@ _OLDEST_VERSION: Final = 9
 _VERSION_OF_TYPE = {
     opcodes.TYPE_STREAM_LISTPACKS_2: 10,
     opcodes.TYPE_STREAM_LISTPACKS_3: 11,
+    opcodes.TYPE_STREAM_LISTPACKS_4: 13,
     opcodes.TYPE_HASH_2: opcodes.VALKEY_VERSION,
     opcodes.TYPE_HASH_METADATA: opcodes.NEWEST_REDIS_VERSION,
     opcodes.TYPE_HASH_LISTPACK_EX: opcodes.NEWEST_REDIS_VERSION,
@@ -69,7 +70,7 @@ def _checked_version(payload: bytes, *, check_crc: bool = True) -> int:
         raise _WRONG_FOOTER
     version = int.from_bytes(payload[-_FOOTER_BYTES : -opcodes.CHECKSUM_BYTES], "little")
     checksum = int.from_bytes(payload[-opcodes.CHECKSUM_BYTES :], "little")
-    if not (version <= opcodes.NEWEST_REDIS_VERSION or version == opcodes.VALKEY_VERSION):
+    if not (version <= opcodes.REDIS_8_6_VERSION or version == opcodes.VALKEY_VERSION):
         raise _WRONG_FOOTER
     if check_crc and crc64(memoryview(payload)[: -opcodes.CHECKSUM_BYTES]) != checksum:
         raise _WRONG_FOOTER
@@ -84,7 +85,7 @@ def restore_payload(
     check_crc: bool = True,
     log: Callable[[str], None] | None = None,
 ) -> Value:
-    """The value in a payload from any server up to Redis 7.4 or Valkey 9. O(n).
+    """The value in a payload from any server up to Redis 8.6 or Valkey 9. O(n).
 
     Fields of a hash that have expired at `now_ms` are dropped. Raises CommandError if the payload is
     incomplete, corrupted, or from a newer server; `log` is called with the cause of `Bad data format`.

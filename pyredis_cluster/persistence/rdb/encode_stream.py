@@ -1,9 +1,9 @@
-"""Encodes streams; the module `streams` reads them and describes the layout of the three forms.
+"""Encodes streams; the module `streams` reads them and describes the layout of the four forms.
 
 Form 1 (type 15, before Redis 7.0) lacks the greatest deleted id, the number of entries ever added, and the
 number that each group has read. Form 2 (type 19, before 7.2) has these, but not when consumers last got an
 entry. Readers fill in missing values by fixed rules. A stream is written in the oldest form for which these
-rules restore it exactly.
+rules restore it exactly. Only a server that emulates Redis 8.6 has producers, which need form 4.
 
 Source: rdbSaveObject and streamAppendItem of Redis 7.2.
 """
@@ -32,6 +32,7 @@ _TYPE_OF_FORM = {
     1: opcodes.TYPE_STREAM_LISTPACKS,
     2: opcodes.TYPE_STREAM_LISTPACKS_2,
     3: opcodes.TYPE_STREAM_LISTPACKS_3,
+    4: opcodes.TYPE_STREAM_LISTPACKS_4,
 }
 
 
@@ -47,6 +48,8 @@ def encode_stream(stream: Stream, compress: bool) -> tuple[int, Iterator[bytes]]
 
 
 def _oldest_form(stream: Stream) -> int:
+    if stream.producers is not None:
+        return 4
     groups = stream.groups.values()
     if any(each.active_ms != each.seen_ms for group in groups for each in group.consumers.values()):
         return 3
@@ -67,7 +70,7 @@ def _pieces(nodes: list[FrozenNode], rest: bytes, compress: bool) -> Iterator[by
 
 
 def _encode_rest(stream: Stream, form: int, compress: bool) -> bytes:
-    """Encode what follows the nodes in form 1, 2 or 3: length, ids, counters and consumer groups."""
+    """Encode what follows the nodes: length, ids, counters, consumer groups and producers."""
     parts = [encode_length(stream.length), _encode_id(stream.last_id)]
     if form >= 2:
         parts += _encode_id(stream.first_id), _encode_id(stream.max_deleted_id)
@@ -75,6 +78,10 @@ def _encode_rest(stream: Stream, form: int, compress: bool) -> bytes:
     parts.append(encode_length(len(stream.groups)))
     for name, group in stream.sorted_groups():
         parts += _encode_group(name, group, form, compress)
+    if stream.producers is not None:
+        from pyredis_cluster.persistence.rdb.stream_producers import encode_producers
+
+        parts += encode_producers(stream.producers, compress)
     return b"".join(parts)
 
 

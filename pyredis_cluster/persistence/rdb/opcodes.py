@@ -15,6 +15,8 @@ RDB_VERSION: Final = 11
 """The version of Redis 7.2."""
 NEWEST_REDIS_VERSION: Final = 12
 """The version of Redis 7.4. It is written only if a hash has fields that expire on this server."""
+REDIS_8_6_VERSION: Final = 13
+"""The version of Redis 8.6."""
 VALKEY_VERSION: Final = 80
 """The version of Valkey 9. It is written only if a hash has fields that expire on other servers."""
 
@@ -85,6 +87,8 @@ TYPE_HASH_LISTPACK_EX: Final = 25
 
 PRE_GA: the forms of release candidates.
 """
+TYPE_STREAM_LISTPACKS_4: Final = 26
+"""Redis 8.6: a stream with the recent messages of its producers."""
 
 OPCODE_SLOT_IMPORT: Final = 243
 """Valkey 9: a slot that was being imported."""

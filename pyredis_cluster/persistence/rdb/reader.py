@@ -194,7 +194,7 @@ class RdbReader:
         digits = header[len(opcodes.MAGIC_VALKEY if is_valkey else opcodes.MAGIC_REDIS) :]
         version = int(digits) if digits.isdigit() else 0
         is_known = (
-            version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= opcodes.NEWEST_REDIS_VERSION
+            version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= opcodes.REDIS_8_6_VERSION
         )
         if not is_known:
             raise RdbError(f"Can't handle RDB format version {version}", 0)

@@ -1,16 +1,17 @@
 """Reads streams from RDB data.
 
-A stream has one of three forms. Forms 1, 2 and 3 are the RDB types 15, 19 and 21:
+A stream has one of four forms, which are the RDB types 15, 19, 21 and 26:
 
     number of listpacks, each: id (a string of 16 bytes, big endian), listpack (a string)
     length, last id (two numbers)
-    form 2 and 3: first id, greatest deleted id, number of entries ever added
+    from form 2: first id, greatest deleted id, number of entries ever added
     number of groups, each:
-        name, last id; form 2 and 3: number of entries read, 2**64 - 1 if not known
+        name, last id; from form 2: number of entries read, 2**64 - 1 if not known
         number of pending entries, each: id (16 bytes), delivery time (8 bytes), delivery count
         number of consumers, each:
-            name, seen time (8 bytes); form 3: active time (8 bytes, -1: never)
+            name, seen time (8 bytes); from form 3: active time (8 bytes, -1: never)
             number of its pending entries, each: id (16 bytes)
+    form 4: see `stream_producers`
 
 A listpack has the fields of its first entry, then the entries:
 
@@ -44,7 +45,7 @@ _NODE_CHECK_FAILED = "Stream listpack integrity check failed."
 
 
 def read_stream(data: bytes, position: int, form: int) -> tuple[Stream, int]:
-    """Read a stream in form 1, 2 or 3. Returns it with the position after it. Raises RdbError, IndexError.
+    """Read a stream in form 1 to 4. Returns it with the position after it. Raises RdbError, IndexError.
 
     The number of entries that the data states must be correct, because Redis uses it without counting them.
     """
@@ -79,6 +80,10 @@ def read_stream(data: bytes, position: int, form: int) -> tuple[Stream, int]:
             )
         groups[name] = group
     stream.groups = groups
+    if form >= 4:
+        from pyredis_cluster.persistence.rdb.stream_producers import read_producers
+
+        stream.producers, position = read_producers(data, position)
     return stream, position
 
 

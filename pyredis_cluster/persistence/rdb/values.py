@@ -356,7 +356,12 @@ def _hash_zipmap(data: bytes, position: int, limits: EncodingLimits) -> tuple[Va
 
 def _stream(form: int) -> _Loader:
     def load(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
-        return read_stream(data, position, form)
+        stream, position = read_stream(data, position, form)
+        # Versions without XADD IDMP drop the producers, so that they write a form that their peers can read.
+        initial = limits.new_producers()
+        if initial is None or stream.producers is None:
+            stream.producers = initial
+        return stream, position
 
     return load
 
@@ -392,6 +397,7 @@ _LOADERS: Final[dict[int, _Loader]] = {
     opcodes.TYPE_STREAM_LISTPACKS: _stream(1),
     opcodes.TYPE_STREAM_LISTPACKS_2: _stream(2),
     opcodes.TYPE_STREAM_LISTPACKS_3: _stream(3),
+    opcodes.TYPE_STREAM_LISTPACKS_4: _stream(4),
     opcodes.TYPE_HASH_LISTPACK: _hash_listpack,
     opcodes.TYPE_ZSET_LISTPACK: _sorted_set_listpack,
     opcodes.TYPE_SET_LISTPACK: _set_listpack,

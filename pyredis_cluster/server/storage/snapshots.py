@@ -17,6 +17,7 @@ from pyredis_cluster.persistence.rdb.form import Access, RdbOptions, RdbSnapshot
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.storage.background import Done, JobKilledError
 from pyredis_cluster.server.storage.rdb_file import RdbFile
+from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.loading import ReplicationNote
@@ -212,8 +213,9 @@ class Snapshots(interface.Snapshots):
 
     def _notes(self, aof_base: bool) -> Sequence[tuple[bytes, bytes]]:
         state = self._server.state
+        product = b"valkey" if is_valkey(self._server.config.version) else b"redis"
         notes = [
-            (b"redis-ver", self._server.config.release.encode()),
+            (product + b"-ver", self._server.config.release.encode()),
             (b"redis-bits", b"64"),
             (b"ctime", b"%d" % self._now_s()),
             (b"used-mem", b"%d" % used_bytes(state)),

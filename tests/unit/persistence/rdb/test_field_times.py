@@ -85,7 +85,7 @@ def test_a_hash_of_expired_fields_is_empty() -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "version"), [(22, 11), (22, 9), (23, 80), (24, 11), (24, 80), (25, 80), (26, 12)]
+    ("kind", "version"), [(22, 11), (22, 9), (23, 80), (24, 11), (24, 80), (25, 80), (27, 12)]
 )
 def test_the_version_decides_what_a_number_means(kind: int, version: int) -> None:
     with pytest.raises(RdbError, match=f"Unknown RDB encoding type {kind} "):

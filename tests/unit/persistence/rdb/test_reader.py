@@ -120,7 +120,7 @@ def test_position_is_where_an_aof_goes_on() -> None:
         assert (data + tail)[reader.position :] == tail
 
 
-@pytest.mark.parametrize("version", [*range(1, 13), 80])
+@pytest.mark.parametrize("version", [*range(1, 14), 80])
 def test_versions(version: int) -> None:
     data = file(entry(0, b"k", string(b"v")), version=version)
     reader = RdbReader(data, Loaded(), EncodingLimits())
@@ -132,7 +132,7 @@ def test_versions(version: int) -> None:
     ("data", "message"),
     [
         (b"REDIS0000", "Can't handle RDB format version 0"),
-        (b"REDIS0013", "Can't handle RDB format version 13"),
+        (b"REDIS0014", "Can't handle RDB format version 14"),
         (b"REDIS0080", "Can't handle RDB format version 80"),
         (b"VALKEY011", "Can't handle RDB format version 11"),
         (b"VALKEY081", "Can't handle RDB format version 81"),
