@@ -17,7 +17,7 @@ from pyredis_cluster.keyspace.types.set import Set
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, WRONG_TYPE, CommandError
-from pyredis_cluster.protocol.numbers import float_or_none, integer
+from pyredis_cluster.protocol.numbers import float_or_none, integer, is_hex_or_padded
 from pyredis_cluster.protocol.reply import Reply
 
 sort = Group("generic", Category.SET | Category.SORTEDSET | Category.LIST | Category.DANGEROUS)
@@ -57,6 +57,7 @@ class _Options:
     is_sorted: bool = True
     descending: bool = False
     alpha: bool = False
+    plain_numbers_only: bool = False
     offset: int = 0
     count: int = -1
     get: list[SortPattern] = field(default_factory=list)
@@ -134,7 +135,7 @@ def sort_ro(call: Call, argv: list[bytes]) -> Reply:
 
 def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> _Options:
     """Parse the options of SORT. A cluster refuses patterns for which `leaves_slot` is true (None: all)."""
-    options = _Options()
+    options = _Options(plain_numbers_only=call.server.refusals.sorts_plain_numbers_only)
 
     def refuse_in_cluster(pattern: bytes, name: str) -> None:
         if call.server.cluster is None:
@@ -244,6 +245,8 @@ def _in_order(db: Database, elements: list[bytes], options: _Options) -> list[by
         look_up = options.by.look_up
         weights = [look_up(db, element) for element in elements]
     if not options.alpha:
+        if options.plain_numbers_only and any(map(is_hex_or_padded, filter(None, weights))):
+            raise _NOT_A_SCORE
         # Elements with equal numbers are ordered by their text, so that the result is always the same.
         scored = [(_score(weight), element) for weight, element in zip(weights, elements, strict=True)]
         scored.sort(reverse=options.descending)

@@ -21,6 +21,14 @@ class Refusals:
     """The error if a script uses a key that this node does not serve. `%s` stands for the command's name."""
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
+    sorts_plain_numbers_only: bool = False
+    """Whether SORT refuses numbers that are hexadecimal or begin with a blank."""
+    checks_arity_for_scripts: bool = False
+    """Whether `redis.acl_check_cmd` refuses a request with a wrong number of arguments."""
+
+
+def _unknown_without_empty_list(argv: list[bytes]) -> CommandError:
+    return CommandError(unknown_command(argv).message.removesuffix(b", with args beginning with: "))
 
 
 _FROM_7_0_TO_7_2 = Refusals(
@@ -33,6 +41,8 @@ _SINCE_7_4 = replace(
     not_local_in_script="Command '%s' in script attempted to access keys that don't hash to the same slot",
     needs_memory_to_queue=False,
 )
+_SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
+_SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, checks_arity_for_scripts=True)
 _BEFORE_7_0 = Refusals(
     former_unknown_command,
     "(P)SUBSCRIBE / (P)UNSUBSCRIBE",
@@ -42,6 +52,8 @@ _BEFORE_7_0 = Refusals(
 
 def refusals_of(of: Version) -> Refusals:
     """The error texts and rules of Redis version `of`."""
+    if of >= version("8.0"):
+        return _SINCE_8_6 if of >= version("8.6") else _SINCE_8_0
     if of >= version("7.4"):
         return _SINCE_7_4
     return _FROM_7_0_TO_7_2 if of >= version("7.0") else _BEFORE_7_0

@@ -89,6 +89,11 @@ def float_of_any_size(text: bytes) -> float | None:
     return None
 
 
+def is_hex_or_padded(text: bytes) -> bool:
+    """Whether a number has a form that strtod reads, but the parser of newer versions does not."""
+    return not text.isdigit() and (text[:1].isspace() or text.lstrip(b"+-")[:2] in (b"0x", b"0X"))
+
+
 def floating(text: bytes, error: CommandError = NOT_A_FLOAT) -> float:
     """The double that `text` contains. Raises `error` if it contains anything else."""
     if len(text) < _SURELY_FINITE_DIGITS and text.isdigit():

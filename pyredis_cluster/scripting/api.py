@@ -11,6 +11,7 @@ from pyredis_cluster.protocol.numbers import format_double
 from pyredis_cluster.scripting.calls import ScriptSession
 from pyredis_cluster.scripting.tail_calls import keep_callers
 from pyredis_cluster.scripting.values import NotAnArgument, arguments_of, error_table, size_of, to_lua
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.protocol.reply import Reply
@@ -68,6 +69,15 @@ class LuaApi:
         self._table_from = table_from
         self._used_bytes = used_bytes
         self._most_bytes = most_bytes
+
+    def features(self) -> dict[str, bool]:
+        """Which of the parts of Lua that depend on the emulated version scripts get."""
+        config = self._session.server.config
+        switches = filter(config.has, ("lua-enable-deprecated-api", "lua-enable-insecure-api"))
+        return {
+            "deprecated_api": all(map(config.flag, switches)),
+            "marked_arrays": has(config.version, "8.4.0"),
+        }
 
     def functions(self) -> dict[str, Callable[..., Any]]:
         """The Python functions that Lua code can call, by the names that `sandbox.lua` uses."""
@@ -247,6 +257,8 @@ class LuaApi:
                 may_run = self._session.may_run(arguments_of(values))
                 if may_run is None:
                     error = _BAD_COMMAND
+            except CommandError as refusal:
+                error = CommandError(refusal.message)
             except NotAnArgument:
                 error = BAD_ARGUMENTS
         del values

@@ -146,10 +146,16 @@ class ScriptSession(Session):
             self.uses_tls = caller.uses_tls
 
     def may_run(self, argv: Request) -> bool | None:
-        """Whether the caller's user may run a request; None if there is no such command or subcommand."""
+        """Whether the caller's user may run a request; None if there is no such command or subcommand.
+
+        Newer versions raise CommandError for a wrong number of arguments.
+        """
         entry = self.server.table.find(argv)
         if entry is None or _lacks_subcommand(entry, argv):
             return None
+        has_arity = len(argv) == entry.arity or 0 < -entry.arity <= len(argv)
+        if not has_arity and self.server.refusals.checks_arity_for_scripts:
+            raise CommandError("ERR Wrong number of args for redis.acl_check_cmd()")
         return self.user.denial(entry.command, argv) is None
 
     def time_us(self) -> int:

@@ -77,7 +77,7 @@ class Interpreter:
         self.table_from: Callable[..., Any] = runtime.table_from
         parts = runtime.execute(
             _source("sandbox.lua"),
-            install(runtime),
+            install(runtime, self._table(api.features())),
             self._table(api.functions()),
             self._table(constants),
             limits.hook_interval,

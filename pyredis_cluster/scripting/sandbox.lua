@@ -471,6 +471,8 @@ for name, library in raw_pairs({
   globals[name] = view_of(library)
 end
 if is_of_7_4 then globals.os = view_of({clock = os.clock}) end
+if not support.features.deprecated_api then globals.getfenv, globals.setfenv, globals.newproxy = nil end
+support.array_metatable = view_of({__is_cjson_array = true})  -- for cjson.decode
 globals.redis = view_of(redis)
 globals.__redis__err__handler = on_error
 

@@ -34,6 +34,8 @@ class NewSection(NamedTuple):
     after: str
     groups: tuple[str, ...]
     fields: NewFields
+    if_named: NewFields | None
+    """Takes the place of `fields` if the request names the section itself."""
 
 
 @dataclass(slots=True)
@@ -85,10 +87,12 @@ class InfoAdditions:
         *,
         after: str,
         groups: tuple[str, ...] = ("default", "all", "everything"),
+        if_named: NewFields | None = None,
     ) -> Callable[[NewFields], NewFields]:
         """Declare a section. `NewSection` describes the arguments."""
         return self._declare(
-            since, lambda layout, fields: layout.sections.append(NewSection(title, after, groups, fields))
+            since,
+            lambda layout, fields: layout.sections.append(NewSection(title, after, groups, fields, if_named)),
         )
 
     def _declare(self, since: str, add: Callable[[Layout, F], None]) -> Callable[[F], F]:

@@ -19,15 +19,16 @@ CHUNK_NAME = b"=[C]"
 """Chunk name of all library code: in messages its functions look like the C functions of Redis."""
 
 
-def install(runtime: LuaRuntime) -> Any:
+def install(runtime: LuaRuntime, features: Any = None) -> Any:
     """Define the globals `cjson`, `cmsgpack`, `struct` and `bit` in a new runtime.
 
     Returns a table of the helper functions that they share. The runtime must have been created with
     `encoding=None`, and must still have all standard libraries of Lua, `debug` included; these may be removed
     afterwards. Errors name the line of the script that called the library if the script was changed by
-    `tail_calls.keep_callers`.
+    `tail_calls.keep_callers`. `features` is a Lua table of `LuaApi.features`.
     """
     support = runtime.execute(_source("support"), name=CHUNK_NAME)
+    support[b"features"] = features or runtime.table()
     names = runtime.globals()
     for name in NAMES:
         names[name.encode()] = runtime.execute(_source(name), support, name=CHUNK_NAME)

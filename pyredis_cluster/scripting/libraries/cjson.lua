@@ -7,6 +7,7 @@ local fail, bad_argument = support.fail, support.bad_argument
 local check_string, check_integer, to_int32 = support.check_string, support.check_integer, support.to_int32
 local positive_nan, negative_nan = support.positive_nan, support.negative_nan
 local MAX_SLOTS = support.MAX_SLOTS
+local marked_arrays, metatable_behind = support.features.marked_arrays, debug.getmetatable
 local next, rawget, select, setmetatable = next, rawget, select, setmetatable
 local tonumber, type = tonumber, type
 local byte, char, find, format, gsub, lower = string.byte, string.char, string.find, string.format, string.gsub, string.lower
@@ -197,8 +198,8 @@ local function read_token(text, position, with_invalid_numbers)
   return 'T_NUMBER', number, position, stop
 end
 
--- Decodes `text`, or raises the C library's error.
-local function decode_exactly(text, max_depth, with_invalid_numbers)
+-- Decodes `text`, or raises the C library's error. Arrays get `array_metatable`, which may be nil.
+local function decode_exactly(text, max_depth, with_invalid_numbers, array_metatable)
   local kind, value, start, position = nil, nil, nil, 1
   -- How deep the current value is nested, and how many values the C library has on its stack there.
   local depth, used = 0, 1
@@ -251,7 +252,7 @@ local function decode_exactly(text, max_depth, with_invalid_numbers)
   end
 
   local function read_array()
-    local array, length = {}, 0
+    local array, length = setmetatable({}, array_metatable), 0
     descend(2)
     advance()
     if kind ~= 'T_ARR_END' then
@@ -538,6 +539,7 @@ local function new_module()
   local precision, number_format = 14, '%.14g'
   local keep_buffer, buffer = true, {}
   local encode_invalid_numbers, decode_invalid_numbers = false, true
+  local array_metatable = nil
 
   local function number_text(number)
     if number - number ~= 0 then
@@ -591,8 +593,13 @@ local function new_module()
       if depth > encode_depth or used + 3 > MAX_SLOTS then
         fail(format('Cannot serialise, excessive nesting (%d)', depth))
       end
-      local length = array_length(value)
-      if length > 0 then
+      local metatable = marked_arrays and metatable_behind(value)
+      local is_marked = metatable and metatable.__is_cjson_array
+      local length = is_marked and #value or array_length(value)
+      if is_marked and length == 0 then
+        out[pieces + 1] = '[]'
+        return pieces + 1
+      elseif length > 0 then
         out[pieces + 1] = '['
         for index = 1, length do
           pieces = append(rawget(value, index), out, pieces + 1, depth, used + 1)
@@ -648,7 +655,7 @@ local function new_module()
     if #text >= 2 and (byte(text, 1) == 0 or byte(text, 2) == 0) then
       fail('JSON parser does not support UTF-16 or UTF-32')
     end
-    if decode_invalid_numbers and not find(text, '\0', 1, true) then
+    if decode_invalid_numbers and not array_metatable and not find(text, '\0', 1, true) then
       has_escapes = find(text, '\\', 1, true) ~= nil
       has_escaped_escapes = has_escapes and find(text, '\\\\', 1, true) ~= nil
       next_key = find(text, '\n', 1, true) and NEXT_KEY_IN_LINES or NEXT_KEY
@@ -663,7 +670,7 @@ local function new_module()
         return value
       end
     end
-    return (decode_exactly(text, decode_depth, decode_invalid_numbers))
+    return (decode_exactly(text, decode_depth, decode_invalid_numbers, array_metatable))
   end
 
   -- The functions for settings return them, after they changed those for which there is an argument other than nil.
@@ -726,6 +733,16 @@ local function new_module()
     check_count(1, count)
     decode_invalid_numbers = chosen(decode_invalid_numbers, (...), SWITCH, count)
     return decode_invalid_numbers
+  end
+
+  if marked_arrays then
+    function cjson.decode_array_with_array_mt(...)
+      local count = select('#', ...)
+      check_count(1, count)
+      local is_on = chosen(array_metatable ~= nil, (...), SWITCH, count)
+      array_metatable = is_on and support.array_metatable or nil
+      return is_on
+    end
   end
 
   return cjson

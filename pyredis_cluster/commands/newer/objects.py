@@ -1,0 +1,35 @@
+"""OBJECT from Redis 8.2 on, which keeps a key and its value in one object."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from pyredis_cluster.commands.object import object_encoding, object_refcount
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.protocol.reply import Reply
+
+objects = Additions("generic")
+
+_EMBEDDED_BYTES = 41
+"""The room for a key and its string in an object with the encoding `embstr`."""
+
+
+def _encoding(call: Call, argv: list[bytes], expiry_bytes: int) -> Reply:
+    """OBJECT ENCODING, where the key and `expiry_bytes` for an expiry time count towards a string's size."""
+    name = object_encoding(call, argv)
+    if name != b"embstr":
+        return name
+    db, key = call.db, argv[2]
+    size = len(key) + len(db.values[key]) + (expiry_bytes if key in db.expires else 0)
+    return name if size <= _EMBEDDED_BYTES else b"raw"
+
+
+objects.since("8.2.0", "OBJECT ENCODING")(partial(_encoding, expiry_bytes=8))
+objects.since("8.6.0", "OBJECT ENCODING")(partial(_encoding, expiry_bytes=0))
+
+
+@objects.since("8.2.0", "OBJECT REFCOUNT")
+def _refcount(call: Call, argv: list[bytes]) -> Reply:
+    """OBJECT REFCOUNT, where no integer is shared between keys."""
+    return None if object_refcount(call, argv) is None else 1
