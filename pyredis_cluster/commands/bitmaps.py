@@ -281,6 +281,11 @@ def bitop(call: Call, argv: list[bytes]) -> Reply:
         raise SYNTAX_ERROR
     if operation == b"not" and len(argv) != 4:
         raise _ONE_SOURCE
+    return store_combined(call, operation, argv)
+
+
+def store_combined(call: Call, operation: bytes, argv: list[bytes]) -> int:
+    """Run a BITOP request that was checked. `operation` is in lower case. Raises WRONG_TYPE."""
     db = call.db
     values = [db.read(key, String) for key in argv[3:]]
     result = combine(operation, [b"" if value is None else value.data for value in values])

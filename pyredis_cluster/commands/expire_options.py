@@ -1,11 +1,18 @@
-"""Parses the options that SET and GETEX share: conditions and expiry times."""
+"""What SET, GETEX and EXPIRE share: options for conditions and expiry times, and times in the past."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
+from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.personality import reworded
+from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, invalid_expire_time
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
+
+DeleteOverdue = Callable[[Call, bytes], None]
+"""A function like `delete_overdue`."""
 
 NX = 1
 XX = 2
@@ -17,21 +24,21 @@ PX = 64
 EXAT = 128
 PXAT = 256
 
-_TIMES = EX | PX | EXAT | PXAT
-_SECONDS = EX | EXAT
-_RELATIVE = EX | PX
+TIMES = EX | PX | EXAT | PXAT
+SECONDS = EX | EXAT
+RELATIVE = EX | PX
 
 # For each option: its flag, and the flags of the options that cannot be combined with it. An option with a
 # time, such as EX, may be given twice; its second value counts.
-_CONDITIONS = {b"nx": (NX, XX), b"xx": (XX, NX), b"get": (GET, 0), b"keepttl": (KEEPTTL, PERSIST | _TIMES)}
+_CONDITIONS = {b"nx": (NX, XX), b"xx": (XX, NX), b"get": (GET, 0), b"keepttl": (KEEPTTL, PERSIST | TIMES)}
 _DEADLINES = {
-    name: (flag, KEEPTTL | PERSIST | _TIMES & ~flag)
+    name: (flag, KEEPTTL | PERSIST | TIMES & ~flag)
     for name, flag in ((b"ex", EX), (b"px", PX), (b"exat", EXAT), (b"pxat", PXAT))
 }
 EXPIRE_TEXT_OF_6_2 = reworded(r"^(ERR invalid expire time in) '(\w+)' command$", r"\1 \2")
 
 SET_OPTIONS = _CONDITIONS | _DEADLINES
-GETEX_OPTIONS = {b"persist": (PERSIST, KEEPTTL | _TIMES)} | _DEADLINES
+GETEX_OPTIONS = {b"persist": (PERSIST, KEEPTTL | TIMES)} | _DEADLINES
 
 
 def parse_options(
@@ -51,7 +58,7 @@ def parse_options(
         flag, excluded = options.get(argv[index].lower(), (0, 0))
         if not flag or flags & excluded:
             raise SYNTAX_ERROR
-        if flag & _TIMES:
+        if flag & TIMES:
             if index == last:
                 raise SYNTAX_ERROR
             index += 1
@@ -67,12 +74,20 @@ def deadline_ms(call: Call, time: bytes, flags: int, command: str) -> int:
     Raises an error unless `time` is a positive integer and the result fits into 64 bits.
     """
     when_ms = integer(time)
-    if flags & _SECONDS:
+    if flags & SECONDS:
         when_ms *= 1000
     if when_ms <= 0 or when_ms > INT64_MAX:
         raise invalid_expire_time(command)
-    if flags & _RELATIVE:
+    if flags & RELATIVE:
         when_ms += call.now_ms
         if when_ms > INT64_MAX:
             raise invalid_expire_time(command)
     return when_ms
+
+
+def delete_overdue(call: Call, key: bytes, event_class: int = NOTIFY_GENERIC, event: bytes = b"del") -> None:
+    """Delete a key that was given an expiry time in the past, and propagate that instead of the request."""
+    lazy_free = call.keyspace.lazy_free
+    lazy_free.note(call.db.discard(key), lazily=lazy_free.expire)
+    call.db.changed(key, event_class, event)
+    call.propagate(deletion(lazily=lazy_free.expire), key)

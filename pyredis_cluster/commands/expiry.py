@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.expire_options import EXPIRE_TEXT_OF_6_2
+from pyredis_cluster.commands.expire_options import EXPIRE_TEXT_OF_6_2, DeleteOverdue, delete_overdue
 from pyredis_cluster.commands.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import FAST, READONLY, WRITE
 from pyredis_cluster.execution.keyspec import ACCESS, RO, RW, UPDATE, KeyRange
-from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.protocol.errors import CommandError, invalid_expire_time
 from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN, integer
 from pyredis_cluster.protocol.reply import Reply
@@ -17,7 +16,7 @@ _NX = 1
 _XX = 2
 _GT = 4
 _LT = 8
-_CONDITIONS = {b"nx": _NX, b"xx": _XX, b"gt": _GT, b"lt": _LT}
+CONDITIONS = {b"nx": _NX, b"xx": _XX, b"gt": _GT, b"lt": _LT}
 
 _NX_AND_OTHERS = CommandError("ERR NX and XX, GT or LT options at the same time are not compatible")
 _GT_AND_LT = CommandError("ERR GT and LT options at the same time are not compatible")
@@ -43,7 +42,7 @@ def expire(call: Call, argv: list[bytes]) -> Reply:
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
     deletes the key. Raises an error if the time is no integer or too large.
     """
-    return _expire(call, argv, "expire", unit_ms=1000, origin_ms=call.now_ms)
+    return set_expiry(call, argv, "expire", unit_ms=1000, origin_ms=call.now_ms)
 
 
 @generic.command(
@@ -62,7 +61,7 @@ def pexpire(call: Call, argv: list[bytes]) -> Reply:
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
     deletes the key. Raises an error if the time is no integer or too large.
     """
-    return _expire(call, argv, "pexpire", unit_ms=1, origin_ms=call.now_ms)
+    return set_expiry(call, argv, "pexpire", unit_ms=1, origin_ms=call.now_ms)
 
 
 @generic.command(
@@ -81,7 +80,7 @@ def expireat(call: Call, argv: list[bytes]) -> Reply:
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
     deletes the key. Raises an error if the time is no integer or too large.
     """
-    return _expire(call, argv, "expireat", unit_ms=1000, origin_ms=0)
+    return set_expiry(call, argv, "expireat", unit_ms=1000, origin_ms=0)
 
 
 @generic.command(
@@ -100,14 +99,23 @@ def pexpireat(call: Call, argv: list[bytes]) -> Reply:
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
     deletes the key. Raises an error if the time is no integer or too large.
     """
-    return _expire(call, argv, "pexpireat", unit_ms=1, origin_ms=0)
+    return set_expiry(call, argv, "pexpireat", unit_ms=1, origin_ms=0)
 
 
 generic.before("7.0.0", "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT", arity=3, wrap=EXPIRE_TEXT_OF_6_2)
 
 
-def _expire(call: Call, argv: list[bytes], command: str, *, unit_ms: int, origin_ms: int) -> int:
-    conditions = _parse_conditions(argv) if len(argv) > 3 else 0
+def set_expiry(
+    call: Call,
+    argv: list[bytes],
+    command: str,
+    *,
+    unit_ms: int,
+    origin_ms: int,
+    delete: DeleteOverdue = delete_overdue,
+) -> int:
+    """Run a command like EXPIRE, whose time counts from `origin_ms`. A past time calls `delete`."""
+    conditions = parse_conditions(argv[3:]) if len(argv) > 3 else 0
     when_ms = integer(argv[2]) * unit_ms
     if not INT64_MIN <= when_ms <= INT64_MAX - origin_ms:
         raise invalid_expire_time(command)
@@ -116,13 +124,10 @@ def _expire(call: Call, argv: list[bytes], command: str, *, unit_ms: int, origin
     db = call.db
     if db.write_any(key) is None:
         return 0
-    if conditions and not _holds(conditions, db.expires.get(key), when_ms):
+    if conditions and not conditions_hold(conditions, db.expires.get(key), when_ms):
         return 0
     if when_ms <= call.now_ms and db.keyspace.expires_on_access:
-        is_lazy = db.keyspace.lazy_free.expire
-        db.keyspace.lazy_free.note(db.discard(key), lazily=is_lazy)
-        db.changed(key, NOTIFY_GENERIC, b"del")
-        call.propagate(deletion(lazily=is_lazy), key)
+        delete(call, key)
         return 1
     db.set_expire(key, when_ms)
     db.changed(key, NOTIFY_GENERIC, b"expire")
@@ -131,10 +136,11 @@ def _expire(call: Call, argv: list[bytes], command: str, *, unit_ms: int, origin
     return 1
 
 
-def _parse_conditions(argv: list[bytes]) -> int:
+def parse_conditions(words: list[bytes]) -> int:
+    """The flags for the words NX, XX, GT and LT. Raises errors for other words and for contradictions."""
     conditions = 0
-    for word in argv[3:]:
-        condition = _CONDITIONS.get(word.lower())
+    for word in words:
+        condition = CONDITIONS.get(word.lower())
         if condition is None:
             raise CommandError(b"ERR Unsupported option " + word.partition(b"\0")[0])
         conditions |= condition
@@ -145,7 +151,7 @@ def _parse_conditions(argv: list[bytes]) -> int:
     return conditions
 
 
-def _holds(conditions: int, current_ms: int | None, when_ms: int) -> bool:
+def conditions_hold(conditions: int, current_ms: int | None, when_ms: int) -> bool:
     """Whether the conditions (NX, XX, GT, LT) permit the new expiry time `when_ms`.
 
     `current_ms` is None if the key has no expiry time, which counts as later than any other.

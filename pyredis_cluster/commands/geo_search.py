@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.commands.geo import UNITS, distance_text, geo, metres, point, with_lowercase_units
-from pyredis_cluster.commands.storing import store
-from pyredis_cluster.config.events import NOTIFY_ZSET
+from pyredis_cluster.commands.geo import UNITS, geo, metres, point, with_lowercase_units
+from pyredis_cluster.commands.geo_query import (
+    STORE_AND_WITH,
+    Query,
+    Words,
+    answer,
+    check_storing,
+    take_option,
+)
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import DENYOOM, READONLY, WRITE, Handler
 from pyredis_cluster.execution.keyspec import ACCESS, OW, RO, UPDATE, KeyRange, KeyWord
@@ -16,22 +20,17 @@ from pyredis_cluster.execution.personality import reworded
 from pyredis_cluster.keyspace.geohash import position_of
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
-from pyredis_cluster.protocol.numbers import floating, integer
-from pyredis_cluster.protocol.reply import PlainDouble, Reply
+from pyredis_cluster.protocol.numbers import floating
+from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.geo_area import Area
-    from pyredis_cluster.keyspace.geo_search import Found
 
-_NO_MEMBER = CommandError("ERR could not decode requested zset member")
 _BAD_RADIUS = CommandError("ERR need numeric radius")
 _NEGATIVE_RADIUS = CommandError("ERR radius cannot be negative")
 _BAD_WIDTH = CommandError("ERR need numeric width")
 _BAD_HEIGHT = CommandError("ERR need numeric height")
 _NEGATIVE_SIDE = CommandError("ERR height or width cannot be negative")
-_COUNT_NOT_POSITIVE = CommandError("ERR COUNT must be > 0")
-_ANY_WITHOUT_COUNT = CommandError("ERR the ANY argument requires COUNT argument")
-_STORE_AND_WITH = " is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 _STORE_AND_WITH_OF_6_2 = " is not compatible with WITHDIST, WITHHASH and WITHCOORDS options"
 
 _WITH = "[WITHCOORD] [WITHDIST] [WITHHASH]"
@@ -56,33 +55,12 @@ _ANY_ADDED = ("6.2.0", "Added the `ANY` option for `COUNT`.")
 _UPPERCASE_ADDED = ("7.0.0", "Added support for uppercase unit names.")
 
 
-@dataclass(slots=True)
-class _Query:
-    """A parsed request for members in an area. `area` is None if the key to search does not exist."""
+class NoMemberError(CommandError):
+    """The index lacks the `member` around which to search."""
 
-    area: Area | None = None
-    with_distance: bool = False
-    with_score: bool = False
-    with_position: bool = False
-    any: bool = False
-    count: int | None = None
-    descending: bool | None = None
-    """Whether the farthest members come first. None: the members are not sorted."""
-    destination: bytes | None = None
-    stores_distance: bool = False
-
-    def find(self, index: SortedSet) -> list[Found]:
-        """The members to return or store, in order."""
-        assert self.area is not None
-        # Imported only when needed, so that a server starts faster.
-        from pyredis_cluster.keyspace.geo_search import nearest, search
-
-        found = search(index, self.area, self.count if self.any else None)
-        if self.descending is not None:
-            return nearest(found, self.count, descending=self.descending)
-        if self.count is not None and not self.any:
-            return nearest(found, self.count, descending=False)
-        return found
+    def __init__(self, member: bytes) -> None:
+        super().__init__("ERR could not decode requested zset member")
+        self.member = member
 
 
 def _area(longitude: float, latitude: float, unit_m: float, **shape: Any) -> Area:
@@ -90,28 +68,6 @@ def _area(longitude: float, latitude: float, unit_m: float, **shape: Any) -> Are
     from pyredis_cluster.keyspace.geo_area import Area
 
     return Area(longitude, latitude, unit_m, **shape)
-
-
-class _Words:
-    """The arguments of a request, read one after the other."""
-
-    def __init__(self, words: list[bytes]) -> None:
-        self._words = words
-        self._at = 0
-
-    def __iter__(self) -> Iterator[bytes]:
-        """The next words in lower case, except those that `take` has read."""
-        while self._at < len(self._words):
-            self._at += 1
-            yield self._words[self._at - 1].lower()
-
-    def take(self, count: int) -> list[bytes]:
-        """Read the next `count` words. Raises SYNTAX_ERROR if there are fewer."""
-        taken = self._words[self._at : self._at + count]
-        if len(taken) < count:
-            raise SYNTAX_ERROR
-        self._at += count
-        return taken
 
 
 def _key_positions(argv: list[bytes]) -> list[int]:
@@ -234,7 +190,7 @@ def _around_point(call: Call, argv: list[bytes], *, may_store: bool) -> Reply:
     radius, unit_m = _radius(argv[4], argv[5])
     query = _parse_options(argv[6:], may_store=may_store)
     query.area = _area(longitude, latitude, unit_m, radius=radius)
-    return _answer(call, index, query)
+    return answer(call, index, query)
 
 
 def _around_member(call: Call, argv: list[bytes], *, may_store: bool) -> Reply:
@@ -246,13 +202,13 @@ def _around_member(call: Call, argv: list[bytes], *, may_store: bool) -> Reply:
         area = _area(longitude, latitude, unit_m, radius=radius)
     query = _parse_options(argv[5:], may_store=may_store)
     query.area = area
-    return _answer(call, index, query)
+    return answer(call, index, query)
 
 
 def _position(index: SortedSet, member: bytes) -> tuple[float, float]:
     score = index.scores.get(member)
     if score is None:
-        raise _NO_MEMBER
+        raise NoMemberError(member)
     return position_of(score)
 
 
@@ -264,48 +220,22 @@ def _radius(text: bytes, unit: bytes) -> tuple[float, float]:
     return radius, metres(unit)
 
 
-def _parse_options(argv: list[bytes], *, may_store: bool) -> _Query:
+def _parse_options(argv: list[bytes], *, may_store: bool) -> Query:
     """Parse the options that follow the area in GEORADIUS and similar commands.
 
     STORE and STOREDIST are a syntax error unless `may_store` is set.
     """
-    query = _Query()
-    words = _Words(argv)
+    query = Query()
+    words = Words(argv)
     for word in words:
-        if _take_option(query, word, words):
+        if take_option(query, word, words):
             continue
         if not may_store or word not in (b"store", b"storedist"):
             raise SYNTAX_ERROR
         query.destination = words.take(1)[0]
         query.stores_distance = word == b"storedist"
-    _check(query, "STORE option in GEORADIUS")
+    check_storing(query, "STORE option in GEORADIUS")
     return query
-
-
-def _take_option(query: _Query, word: bytes, words: _Words) -> bool:
-    """Parse an option that all searches have, such as COUNT. Returns False if `word` is no such option."""
-    if word == b"withdist":
-        query.with_distance = True
-    elif word == b"withhash":
-        query.with_score = True
-    elif word == b"withcoord":
-        query.with_position = True
-    elif word == b"any":
-        query.any = True
-    elif word in (b"asc", b"desc"):
-        query.descending = word == b"desc"
-    elif word == b"count":
-        query.count = integer(words.take(1)[0])
-        if query.count <= 0:
-            raise _COUNT_NOT_POSITIVE
-    else:
-        return False
-    return True
-
-
-def _check(query: _Query, storing: str) -> None:
-    if query.destination is not None and (query.with_distance or query.with_score or query.with_position):
-        raise CommandError(f"ERR {storing}{_STORE_AND_WITH}")
 
 
 @geo.command(
@@ -328,7 +258,7 @@ def geosearch(call: Call, argv: list[bytes]) -> Reply:
     by its distance, its score, and an array of longitude and latitude, as far as requested.
     """
     index = call.db.read(argv[1], SortedSet)
-    return _answer(call, index, _parse_search(index, argv, 2))
+    return answer(call, index, _parse_search(index, argv, 2))
 
 
 @geo.command(
@@ -351,21 +281,21 @@ def geosearchstore(call: Call, argv: list[bytes]) -> Reply:
     distances.
     """
     index = call.db.read(argv[2], SortedSet)
-    return _answer(call, index, _parse_search(index, argv, 3), b"geosearchstore")
+    return answer(call, index, _parse_search(index, argv, 3), b"geosearchstore")
 
 
-def _parse_search(index: SortedSet | None, argv: list[bytes], start: int) -> _Query:
-    query = _Query()
+def _parse_search(index: SortedSet | None, argv: list[bytes], start: int) -> Query:
+    query = Query()
     if start == 3:
         query.destination = argv[1]
-    words = _Words(argv[start:])
+    words = Words(argv[start:])
     centre: tuple[float, float] | None = None
     centred_by = b""
     shape: dict[str, float] = {}
     shaped_by = b""
     unit_m = 1.0
     for word in words:
-        if _take_option(query, word, words):
+        if take_option(query, word, words):
             continue
         if word == b"storedist" and query.destination is not None:
             query.stores_distance = True
@@ -386,7 +316,7 @@ def _parse_search(index: SortedSet | None, argv: list[bytes], start: int) -> _Qu
             shaped_by = word
         else:
             raise SYNTAX_ERROR
-    _check(query, "GEOSEARCHSTORE")
+    check_storing(query, "GEOSEARCHSTORE")
     command = argv[0].decode("utf-8", "surrogateescape")
     if not centred_by:
         raise CommandError(f"ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for {command}")
@@ -405,46 +335,9 @@ def _box(width_text: bytes, height_text: bytes, unit: bytes) -> tuple[dict[str, 
     return {"width": width, "height": height}, metres(unit)
 
 
-def _answer(call: Call, index: SortedSet | None, query: _Query, event: bytes = b"georadiusstore") -> Reply:
-    if query.any and query.count is None:
-        raise _ANY_WITHOUT_COUNT
-    found = [] if index is None else query.find(index)
-    if query.destination is not None:
-        return _store_found(call, query, found, event)
-    if not (query.with_distance or query.with_score or query.with_position):
-        return [member for _, (_, member) in found]
-    return [_described(each, query) for each in found]
-
-
-def _described(found: Found, query: _Query) -> list[Reply]:
-    assert query.area is not None
-    distance, (score, member) = found
-    described: list[Reply] = [member]
-    if query.with_distance:
-        described.append(distance_text(distance / query.area.to_metres))
-    if query.with_score:
-        described.append(int(score))
-    if query.with_position:
-        described.append(list(map(PlainDouble, position_of(score))))
-    return described
-
-
-def _store_found(call: Call, query: _Query, found: list[Found], event: bytes) -> int:
-    assert query.destination is not None
-    result = None
-    if found:
-        assert query.area is not None
-        if query.stores_distance:
-            scores = {member: distance / query.area.to_metres for distance, (_, member) in found}
-        else:
-            scores = {member: score for _, (score, member) in found}
-        result = SortedSet.of(scores, call.keyspace.limits)
-    return store(call.db, query.destination, result, NOTIFY_ZSET, event, len(found))
-
-
 def _storing_as_before(handler: Handler) -> Handler:
     """Wrap a command for version 6.2, where the error for STORE with a WITH option has another text."""
-    return reworded(f".*{_STORE_AND_WITH}", f"ERR STORE option in GEORADIUS{_STORE_AND_WITH_OF_6_2}")(handler)
+    return reworded(f".*{STORE_AND_WITH}", f"ERR STORE option in GEORADIUS{_STORE_AND_WITH_OF_6_2}")(handler)
 
 
 _FORMER_STORE = "[STORE key#1] [STOREDIST key#2]"

@@ -17,7 +17,9 @@ from pyredis_cluster.commands.expire_options import (
     PXAT,
     SET_OPTIONS,
     XX,
+    DeleteOverdue,
     deadline_ms,
+    delete_overdue,
     parse_options,
 )
 from pyredis_cluster.config.events import NOTIFY_GENERIC, NOTIFY_STRING
@@ -35,7 +37,6 @@ from pyredis_cluster.execution.keyspec import (
     KeyFlag,
     KeyRange,
 )
-from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -73,7 +74,8 @@ def get(call: Call, argv: list[bytes]) -> Reply:
     return None if value is None else value.data
 
 
-def _flags_of_set(argv: list[bytes]) -> KeyFlag:
+def key_flags_of_set(argv: list[bytes]) -> KeyFlag:
+    """What a SET request does to its key: with GET, it also reads it."""
     if any(word.lower() == b"get" for word in argv[3:]):
         return RW | ACCESS | UPDATE
     return OW | UPDATE
@@ -88,7 +90,7 @@ def _flags_of_set(argv: list[bytes]) -> KeyFlag:
         flags=RW | ACCESS | UPDATE | VARIABLE_FLAGS,
         notes="RW and ACCESS due to the optional `GET` argument",
     ),
-    key_flags_of=_flags_of_set,
+    key_flags_of=key_flags_of_set,
     syntax="key value [NX | XX]@2.6.12 [GET@6.2.0] [EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT "
     "unix-time-seconds@6.2.0 | PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
     summary="Sets a key to a string, replacing an existing value.",
@@ -140,7 +142,7 @@ def _set_with_options(call: Call, argv: list[bytes]) -> Reply:
         is_there = db.write_any(key) is not None
         if is_there if flags & NX else not is_there:
             return reply if flags & GET else None
-    _store(call, key, argv[2], when_ms, keep_ttl=bool(flags & KEEPTTL))
+    store_string(call, key, argv[2], when_ms, keep_ttl=bool(flags & KEEPTTL))
     if db.keyspace.propagate is None:
         return reply
     if when_ms is not None:
@@ -151,14 +153,12 @@ def _set_with_options(call: Call, argv: list[bytes]) -> Reply:
     return reply
 
 
-def _store(
+def store_string(
     call: Call, key: bytes, data: bytes, when_ms: int | None = None, *, keep_ttl: bool = False
 ) -> None:
     """Set `key` to a string with an optional expiry time, and publish the events `set` and `expire`."""
     db = call.db
-    kept_ms = db.expires.get(key) if keep_ttl else None
-    if kept_ms is not None and kept_ms <= call.now_ms:
-        kept_ms = None
+    kept_ms = db.expires.get(key) if keep_ttl and db.peek(key) is not None else None
     db.put(key, String(data))
     if kept_ms is not None:
         db.set_expire(key, kept_ms)
@@ -185,7 +185,7 @@ def setnx(call: Call, argv: list[bytes]) -> Reply:
     """
     if call.db.write_any(argv[1]) is not None:
         return 0
-    _store(call, argv[1], argv[2])
+    store_string(call, argv[1], argv[2])
     return 1
 
 
@@ -232,7 +232,7 @@ def psetex(call: Call, argv: list[bytes]) -> Reply:
 def _set_expiring(call: Call, argv: list[bytes], unit: int, command: str) -> Reply:
     key = argv[1]
     when_ms = deadline_ms(call, argv[2], unit, command)
-    _store(call, key, argv[3], when_ms)
+    store_string(call, key, argv[3], when_ms)
     call.propagate(b"SET", key, argv[3], b"PXAT", b"%d" % when_ms)
     return OK
 
@@ -255,7 +255,7 @@ def getset(call: Call, argv: list[bytes]) -> Reply:
     key = argv[1]
     old = call.db.read(key, String)
     reply = None if old is None else old.data
-    _store(call, key, argv[2])
+    store_string(call, key, argv[2])
     call.propagate(b"SET", key, argv[2])
     return reply
 
@@ -295,7 +295,7 @@ def getdel(call: Call, argv: list[bytes]) -> Reply:
     "PERSIST]",
     summary="Returns the string at a key and changes the key's expiry time.",
 )
-def getex(call: Call, argv: list[bytes]) -> Reply:
+def getex(call: Call, argv: list[bytes], delete: DeleteOverdue = delete_overdue) -> Reply:
     """GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]
 
     The value, nil if the key does not exist. A time in the past deletes the key.
@@ -309,9 +309,7 @@ def getex(call: Call, argv: list[bytes]) -> Reply:
     if time is not None:
         when_ms = deadline_ms(call, time, flags, "getex")
         if when_ms <= call.now_ms and db.keyspace.expires_on_access:
-            db.discard(key)
-            db.changed(key, NOTIFY_GENERIC, b"del")
-            call.propagate(deletion(lazily=db.keyspace.lazy_free.expire), key)
+            delete(call, key)
         else:
             db.set_expire(key, when_ms)
             db.changed(key, NOTIFY_GENERIC, b"expire")

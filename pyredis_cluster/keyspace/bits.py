@@ -6,7 +6,9 @@ many bytes, never on one bit after the other.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial, reduce
+from operator import and_, or_, xor
 
 Data = bytes | bytearray
 
@@ -136,7 +138,7 @@ def _first_other(data: Data, byte: int, start: int, stop: int) -> int:
 
 
 def combine(operation: bytes, sources: Sequence[Data]) -> bytes:
-    """Combine all sources by `and`, `or` or `xor`; or, for `not`, invert the bits of the only source.
+    """Combine the sources by an operation of BITOP, given in lower case. `not` takes only one source.
 
     Shorter sources are extended with zeros.
     """
@@ -147,15 +149,26 @@ def combine(operation: bytes, sources: Sequence[Data]) -> bytes:
         return bytes(length)
     # Little-endian, so that the missing bytes of a shorter source count as zeros.
     numbers = [int.from_bytes(source, "little") for source in sources]
-    result = numbers[0]
-    for number in numbers[1:]:
-        if operation == b"and":
-            result &= number
-        elif operation == b"or":
-            result |= number
-        else:
-            result ^= number
-    return result.to_bytes(length, "little")
+    return _OPERATIONS[operation](numbers).to_bytes(length, "little")
+
+
+def _set_exactly_once(numbers: list[int]) -> int:
+    seen = repeated = 0
+    for number in numbers:
+        repeated |= seen & number
+        seen |= number
+    return seen ^ repeated
+
+
+_OPERATIONS: dict[bytes, Callable[[list[int]], int]] = {
+    b"and": partial(reduce, and_),
+    b"or": partial(reduce, or_),
+    b"xor": partial(reduce, xor),
+    b"diff": lambda numbers: numbers[0] & ~reduce(or_, numbers[1:]),
+    b"diff1": lambda numbers: ~numbers[0] & reduce(or_, numbers[1:]),
+    b"andor": lambda numbers: numbers[0] & reduce(or_, numbers[1:]),
+    b"one": _set_exactly_once,
+}
 
 
 def read_field(data: Data, offset: int, width: int, *, signed: bool) -> int:

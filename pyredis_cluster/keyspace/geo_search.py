@@ -8,6 +8,7 @@ from math import asin, cos, sin, sqrt
 from operator import itemgetter
 
 from pyredis_cluster.keyspace.geo_area import Area
+from pyredis_cluster.keyspace.geo_polygon import Polygon
 from pyredis_cluster.keyspace.geo_window import Window
 from pyredis_cluster.keyspace.geohash import (
     EARTH_RADIUS_M,
@@ -39,6 +40,8 @@ _BATCH = 4096
 
 def search(index: SortedSet, area: Area, limit: int | None = None) -> list[Found]:
     """The members of `index` within `area`, at most `limit` of them."""
+    if isinstance(area, Polygon):
+        return list(islice(area.members_in(index), limit))
     window, ranges = _places(area, len(index) > _FEW_MEMBERS)
     select = _in_box if area.is_box else _in_circle
     found: list[Found] = []

@@ -1,81 +1,106 @@
-"""Changes to SCAN, HSCAN, SSCAN and ZSCAN."""
+"""Changes to SCAN, HSCAN, SSCAN and ZSCAN: stricter arguments, NOVALUES and NOSCORES."""
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.hash_picks import hscan
-from pyredis_cluster.commands.scan_options import INVALID_CURSOR, scan_options
+from collections.abc import Iterator
+from functools import partial
+
+from pyredis_cluster.commands.scan_options import INVALID_CURSOR, scan_cursor, scan_options
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import Handler, Wrap
+from pyredis_cluster.execution.command import Handler
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import Reply
 
 scans = Additions("generic")
 
-_ONLY_HSCAN_HAS_NOVALUES = CommandError("ERR NOVALUES option can only be used in HSCAN")
+_BOTH = "7.4.0,valkey-8.0.0"
+_VALKEY = "valkey-8.0.0"
+_SYNTAX = "key cursor [MATCH pattern] [COUNT count]"
+_TYPES = frozenset((b"string", b"list", b"set", b"zset", b"hash", b"stream"))
+_FLAGS = {b"novalues": b"HSCAN", b"noscores": b"ZSCAN"}
+"""The options without an argument, and the command that has each."""
 
 
-@scans.since(
-    "7.4.0,valkey-8.0.0", "HSCAN", syntax="key cursor [MATCH pattern] [COUNT count] [NOVALUES@7.4.0]"
+def _places(name: bytes, argv: list[bytes], cursor_at: int) -> Iterator[int]:
+    """The indexes in `argv` at which `name` is an option, and not the argument of one."""
+    at = cursor_at + 1
+    while at < len(argv):
+        word = argv[at].lower()
+        if word == name:
+            yield at
+        at += 1 if word in _FLAGS else 2
+
+
+def _with_strict_cursor(handler: Handler, cursor_at: int = 2) -> Handler:
+    """Wrap a scan: its cursor may begin with blanks, but must not be empty or negative."""
+
+    def run(call: Call, argv: list[bytes]) -> Reply:
+        cursor = argv[cursor_at].lstrip()
+        number = integer_or_none(argv[cursor_at])
+        if not cursor or (number is not None and number < 0):
+            raise INVALID_CURSOR
+        return handler(call, [*argv[:cursor_at], cursor, *argv[cursor_at + 1 :]])
+
+    return run
+
+
+def _with_flag(handler: Handler, flag: bytes) -> Handler:
+    """Wrap a scan of pairs: with the option `flag`, it returns only the first element of each pair."""
+
+    def run(call: Call, argv: list[bytes]) -> Reply:
+        places = set(_places(flag, argv, 2))
+        cursor, pairs = handler(call, [word for at, word in enumerate(argv) if at not in places])
+        return [cursor, pairs[::2] if places else pairs]
+
+    return run
+
+
+def _refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
+    """Wrap a scan that lacks the option `flag`: the error names the command that has it."""
+    refusal = CommandError(b"ERR %s option can only be used in %s" % (flag.upper(), _FLAGS[flag]))
+
+    def run(call: Call, argv: list[bytes]) -> Reply:
+        try:
+            return handler(call, argv)
+        except CommandError as error:
+            if error is SYNTAX_ERROR and (at := next(_places(flag, argv, cursor_at), None)):
+                # An invalid option before the flag is reported first.
+                scan_options(argv[cursor_at + 1 : at], takes_type=cursor_at == 1)
+                raise refusal from None
+            raise
+
+    return run
+
+
+def _with_known_types(handler: Handler) -> Handler:
+    """Wrap SCAN: an unknown TYPE is an error, unless an argument before it is invalid."""
+
+    def run(call: Call, argv: list[bytes]) -> Reply:
+        for at in _places(b"type", argv[:-1], 1):
+            if argv[at + 1].lower() not in _TYPES:
+                scan_cursor(argv[1])
+                scan_options(argv[2:at], takes_type=True)
+                raise CommandError(b"ERR unknown type name '%s'" % argv[at + 1])
+        return handler(call, argv)
+
+    return run
+
+
+# The order matters: each wrapper gets the request as the ones below it have changed it.
+scans.since(_VALKEY, "SCAN", wrap=_with_known_types)
+scans.since(_BOTH, "SCAN", wrap=partial(_refusing, flag=b"novalues", cursor_at=1))
+scans.since(_VALKEY, "SCAN", wrap=partial(_refusing, flag=b"noscores", cursor_at=1))
+scans.since(_BOTH, "SCAN", wrap=partial(_with_strict_cursor, cursor_at=1))
+scans.since(_BOTH, "SSCAN", "ZSCAN", wrap=partial(_refusing, flag=b"novalues"))
+scans.since(_VALKEY, "SSCAN", "HSCAN", wrap=partial(_refusing, flag=b"noscores"))
+scans.since(_BOTH, "SSCAN", "HSCAN", "ZSCAN", wrap=_with_strict_cursor)
+scans.since(_BOTH, "HSCAN", wrap=partial(_with_flag, flag=b"novalues"), syntax=f"{_SYNTAX} [NOVALUES]")
+scans.since(
+    _VALKEY,
+    "ZSCAN",
+    wrap=partial(_with_flag, flag=b"noscores"),
+    syntax=f"{_SYNTAX} [NOSCORES]",
+    history="Added noscores option.",
 )
-def hscan_with_novalues(call: Call, argv: list[bytes]) -> Reply:
-    """HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
-
-    An array of the next cursor (0 at the end) and an array of fields with their values; with NOVALUES, of
-    fields only. Raises WRONG_TYPE and errors for an invalid cursor. Invalid options raise errors only if the
-    hash exists.
-    """
-    places = novalues_places(argv[3:])
-    if not places:
-        return hscan(call, argv)
-    options = [word for place, word in enumerate(argv[3:]) if place not in places]
-    cursor, pairs = hscan(call, [*argv[:3], *options])
-    return [cursor, pairs[::2]]
-
-
-def with_newer_arguments(cursor_at: int, *, has_novalues: bool = False) -> Wrap:
-    """Accept the same arguments as SCAN, SSCAN, ZSCAN or HSCAN of Redis 7.4.
-
-    The cursor, the argument at `cursor_at`, may begin with blanks, but must not be empty or negative.
-    Unless the command has the option NOVALUES (`has_novalues`), that option has an error message of its own.
-    """
-
-    def wrap(handler: Handler) -> Handler:
-        def run(call: Call, argv: list[bytes]) -> Reply:
-            cursor = argv[cursor_at].lstrip(b" \t\n\v\f\r")
-            number = integer_or_none(argv[cursor_at])
-            if not cursor or (number is not None and number < 0):
-                raise INVALID_CURSOR
-            options = argv[cursor_at + 1 :]
-            try:
-                return handler(call, [*argv[:cursor_at], cursor, *options])
-            except CommandError as error:
-                if error is SYNTAX_ERROR and not has_novalues and (places := novalues_places(options)):
-                    # An invalid option before NOVALUES is reported first.
-                    scan_options(options[: places[0]], takes_type=cursor_at == 1)
-                    raise _ONLY_HSCAN_HAS_NOVALUES from None
-                raise
-
-        return run
-
-    return wrap
-
-
-def novalues_places(options: list[bytes]) -> list[int]:
-    """The indexes in `options` of each option NOVALUES. All other options are followed by an argument."""
-    places = []
-    at = 0
-    while at < len(options):
-        if options[at].lower() == b"novalues":
-            places.append(at)
-            at += 1
-        else:
-            at += 2
-    return places
-
-
-scans.since("7.4.0", "HSCAN", wrap=with_newer_arguments(2, has_novalues=True))
-scans.since("7.4.0", "SCAN", wrap=with_newer_arguments(1))
-scans.since("7.4.0", "SSCAN", wrap=with_newer_arguments(2))
-scans.since("7.4.0", "ZSCAN", wrap=with_newer_arguments(2))

@@ -1,0 +1,92 @@
+"""MSETEX, which sets several strings with one expiry time."""
+
+from __future__ import annotations
+
+from pyredis_cluster.commands.expire_options import KEEPTTL, NX, RELATIVE, SET_OPTIONS, TIMES, XX, deadline_ms
+from pyredis_cluster.commands.newer.write_options import TIME_SYNTAX, Options
+from pyredis_cluster.commands.strings import store_string
+from pyredis_cluster.config.events import NOTIFY_GENERIC, NOTIFY_STRING
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.command import DENYOOM, WRITE, Category
+from pyredis_cluster.execution.keyspec import OW, UPDATE, KeyCount
+from pyredis_cluster.keyspace.types.string import String
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.protocol.numbers import integer_between
+from pyredis_cluster.protocol.reply import Reply
+
+strings = Additions("string", Category.STRING)
+
+_BAD_COUNT = CommandError("ERR invalid numkeys value")
+_BAD_COUNT_OF_VALKEY = CommandError("ERR invalid numkeys value or out of range")
+_MISSING_PAIRS = CommandError("ERR wrong number of key-value pairs")
+_OPTIONS = {name: option for name, option in SET_OPTIONS.items() if name != b"get"}
+_MOST_KEYS = (1 << 31) - 1
+
+_Pairs = list[tuple[bytes, bytes]]
+
+
+@strings.command(
+    "MSETEX",
+    arity=-4,
+    flags=WRITE | DENYOOM,
+    keys=KeyCount(1, step=2, flags=OW | UPDATE),
+    since="8.4.0,valkey-9.1.0",
+    tips=("request_policy:multi_shard", "response_policy:all_succeeded"),
+    syntax=f"numkeys key value [key value ...] [NX | XX] [{TIME_SYNTAX} | KEEPTTL]",
+    summary="Sets several keys to strings with the same expiry time.",
+    complexity="O(N) where N is the number of keys to set.",
+)
+def msetex(call: Call, argv: list[bytes]) -> Reply:
+    """MSETEX numkeys key value [key value ...] [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]
+
+    1 if all keys were set. 0 if none was set, because one exists (NX) or is missing (XX).
+    """
+    pairs, options, when_ms = _parse(call, argv, _BAD_COUNT, _MISSING_PAIRS)
+    if not _may_set(call, pairs, options.flags):
+        return 0
+    db = call.db
+    for key, data in pairs:
+        if when_ms is None:
+            store_string(call, key, data, keep_ttl=bool(options.flags & KEEPTTL))
+        else:
+            # Unlike SET, this command publishes `expire` before `set`.
+            db.put(key, String(data))
+            db.set_expire(key, when_ms)
+            db.notify(key, NOTIFY_GENERIC, b"expire")
+            db.changed(key, NOTIFY_STRING, b"set")
+    if options.flags & RELATIVE:
+        call.propagate(*options.rewritten(when_ms))
+    return 1
+
+
+@strings.since("valkey-9.1.0", "MSETEX")
+def msetex_of_valkey(call: Call, argv: list[bytes]) -> Reply:
+    """MSETEX with Valkey's error texts and order of events."""
+    pairs, options, when_ms = _parse(call, argv, _BAD_COUNT_OF_VALKEY, SYNTAX_ERROR)
+    if not _may_set(call, pairs, options.flags):
+        return 0
+    for key, data in pairs:
+        store_string(call, key, data, when_ms, keep_ttl=bool(options.flags & KEEPTTL))
+    call.propagate(*options.rewritten(when_ms))
+    return 1
+
+
+def _parse(
+    call: Call, argv: list[bytes], bad_count: CommandError, missing_pairs: CommandError
+) -> tuple[_Pairs, Options, int | None]:
+    """The keys with their values, the options, and the expiry time as a Unix time in milliseconds."""
+    end = 2 + 2 * integer_between(argv[1], 1, _MOST_KEYS, bad_count)
+    if end > len(argv):
+        raise missing_pairs
+    options = Options.parse(argv, _OPTIONS, end, len(argv))
+    flags = options.flags
+    when_ms = deadline_ms(call, options.argument(TIMES), flags, "msetex") if flags & TIMES else None
+    return list(zip(argv[2:end:2], argv[3:end:2], strict=True)), options, when_ms
+
+
+def _may_set(call: Call, pairs: _Pairs, flags: int) -> bool:
+    exist = (call.db.write_any(key) is not None for key, _ in pairs)
+    if flags & NX:
+        return not any(exist)
+    return not flags & XX or all(exist)
