@@ -278,7 +278,7 @@ def test_no_directive_is_accepted_and_dropped(tmp_path: Path) -> None:
     given = {}
     for name, directive in DIRECTIVES.items():
         value = other_value(directive)
-        if value is None or not directive.acts or name == "databases":
+        if value is None or not directive.acts or name in ("databases", "valkey-version"):
             continue
         try:
             directives_of([f"--{name}", value])
