@@ -268,7 +268,7 @@ def log(call: Call, argv: list[bytes]) -> Reply:
 def _shown(entry: LogEntry, now_ms: int) -> dict[bytes, Reply]:
     return {
         b"count": entry.count,
-        b"reason": entry.reason.name.lower().encode(),
+        b"reason": entry.reason.name.lower().replace("_", "-").encode(),
         b"context": entry.context,
         b"object": entry.object,
         b"username": entry.username,

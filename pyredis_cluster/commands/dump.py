@@ -135,10 +135,10 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
         check_crc=call.server.debug.checks_checksums,
         log=call.server.host.log.verbose,
     )
-    was_there = options.may_replace and db.discard_replaced(key) is not None
+    old = db.discard_replaced(key) if options.may_replace else None
     when_ms = ttl_ms if options.is_absolute or not ttl_ms else min(ttl_ms + call.now_ms, INT64_MAX)
     if when_ms and when_ms <= call.now_ms and keyspace.expires_on_access:
-        if was_there:
+        if old is not None:
             db.changed(key, NOTIFY_GENERIC, b"del")
             call.propagate(deletion(lazily=keyspace.lazy_free.server_del), key)
         return OK
@@ -149,6 +149,7 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
             call.propagate(argv[0], key, b"%d" % when_ms, *argv[3:], b"ABSTTL")
     _set_access(keyspace, value, options)
     db.changed(key, NOTIFY_GENERIC, b"restore")
+    db.notify_overwrite(key, old)
     return OK
 
 

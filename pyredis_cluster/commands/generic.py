@@ -187,13 +187,14 @@ def _rename(call: Call, argv: list[bytes], value: Value) -> None:
     source, destination = argv[1], argv[2]
     when_ms = db.expires.get(source)
     db.peek(destination)
-    db.discard_replaced(destination)
+    old = db.discard_replaced(destination)
     db.add(destination, value)
     if when_ms is not None:
         db.set_expire(destination, when_ms)
     db.discard(source)
     db.changed(source, NOTIFY_GENERIC, b"rename_from")
     db.notify(destination, NOTIFY_GENERIC, b"rename_to")
+    db.notify_overwrite(destination, old)
 
 
 @generic.command(
@@ -271,7 +272,8 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     value = db.read_any(source)
     if value is None:
         return 0
-    if target.write_any(destination) is not None:
+    old = target.write_any(destination)
+    if old is not None:
         if not may_replace:
             return 0
         target.discard_replaced(destination)
@@ -280,4 +282,5 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     if when_ms is not None:
         target.set_expire(destination, when_ms)
     target.changed(destination, NOTIFY_GENERIC, b"copy_to")
+    target.notify_overwrite(destination, old)
     return 1

@@ -17,6 +17,7 @@ from pyredis_cluster.execution.command import Command
 from pyredis_cluster.execution.interfaces.sentinel import sentinel_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.version import DEFAULT
 
 EXTENSIONS: Final = (sentinel_changes, sentinel_views)
 """Modules that add subcommands. They only need to be imported."""
@@ -47,6 +48,10 @@ def info(call: Call, argv: list[bytes]) -> Reply:
     sections = [(title, SECTIONS[title](server, facts)) for title in _SECTIONS if title.lower() in wanted]
     if "sentinel" in wanted:
         sections.append(("Sentinel", _fields(call)))
+    if server.version > DEFAULT:
+        from pyredis_cluster.commands.newer.info import extended
+
+        sections = extended(server, sections)
     return text_of(sections)
 
 

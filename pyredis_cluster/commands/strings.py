@@ -125,6 +125,8 @@ def set_(call: Call, argv: list[bytes]) -> Reply:
     if keyspace.observer is None:
         keyspace.dirty += 1
     else:
+        if keyspace.reports_overwrites and db.values[key] is old:
+            db.notify_overwrite(key, old)
         db.changed(key, NOTIFY_STRING, b"set")
     return OK
 

@@ -25,8 +25,10 @@ NOTIFY_MODULE = 1 << 13
 NOTIFY_NEW = 1 << 14
 NOTIFY_UNTOUCHED = 1 << 15
 """Added to the class of an event that does not invalidate WATCH for the key."""
+NOTIFY_OVERWRITTEN = 1 << 16
+NOTIFY_TYPE_CHANGED = 1 << 17
 
-# The classes that the letter `A` stands for: all but `m` and `n`. Redis shows the letters in this order.
+# The classes that the letter `A` stands for: all but `mnoc`. Redis shows the letters in this order.
 _IN_ALL = {
     "g": NOTIFY_GENERIC,
     "$": NOTIFY_STRING,
@@ -40,6 +42,7 @@ _IN_ALL = {
     "d": NOTIFY_MODULE,
 }
 _NEW = {"n": NOTIFY_NEW}
+_OVERWRITES = {"o": NOTIFY_OVERWRITTEN, "c": NOTIFY_TYPE_CHANGED}
 _AFTER = {"K": NOTIFY_KEYSPACE, "E": NOTIFY_KEYEVENT, "m": NOTIFY_KEY_MISS}
 
 NOTIFY_ALL = sum(_IN_ALL.values())
@@ -49,16 +52,19 @@ _LETTERS = _IN_ALL | _NEW | _AFTER | {"A": NOTIFY_ALL}
 class KeyspaceEvents(Kind[int]):
     """The value of notify-keyspace-events: letters that stand for classes of events, stored as flags."""
 
+    def __init__(self, *, with_overwrites: bool = False) -> None:
+        self._letters = _LETTERS | _OVERWRITES if with_overwrites else _LETTERS
+
     def parse(self, words: Sequence[bytes], current: int) -> int:
         flags = 0
         for letter in words[0].decode("latin-1"):
-            if letter not in _LETTERS:
+            if letter not in self._letters:
                 raise BadValue("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
-            flags |= _LETTERS[letter]
+            flags |= self._letters[letter]
         return flags
 
     def show(self, value: int) -> bytes:
-        letters = "A" if value & NOTIFY_ALL == NOTIFY_ALL else _letters(value, _IN_ALL | _NEW)
+        letters = "A" if value & NOTIFY_ALL == NOTIFY_ALL else _letters(value, _IN_ALL | _NEW | _OVERWRITES)
         return (letters + _letters(value, _AFTER)).encode()
 
     def rewritten(self, name: bytes, value: int, default: int) -> list[Line]:

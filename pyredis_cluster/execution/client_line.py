@@ -8,10 +8,13 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.client_memory import ClientMemory, client_memory
 from pyredis_cluster.execution.pubsub import is_subscribed
-from pyredis_cluster.version import DEFAULT, Version
+from pyredis_cluster.version import DEFAULT, Version, has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
+
+TOTALS_SINCE = "8.2.0,valkey-8.0.0"
+"""The releases from which on the bytes and commands of each client are counted."""
 
 
 def client_line(session: Session) -> bytes:
@@ -51,6 +54,12 @@ def client_line(session: Session) -> bytes:
     version = session.server.version
     if version == DEFAULT:
         return line
+    if has(version, "8.0.0"):
+        line += b" io-thread=0"
+    if has(version, TOTALS_SINCE):
+        finished = session.commands - (session.blocked is not None)
+        totals = (session.net_input_bytes, session.net_output_bytes, finished)
+        line += b" tot-net-in=%d tot-net-out=%d tot-cmds=%d" % totals
     if version > DEFAULT:
         return line.replace(b" qbuf=", b" watch=%d qbuf=" % len(session.watched), 1)
     return _NEWER[version].sub(b"", line)

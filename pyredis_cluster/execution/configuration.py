@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.config.events import NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
 from pyredis_cluster.execution.eviction import time_limit_ns
 
 if TYPE_CHECKING:
@@ -54,6 +55,9 @@ def follow_configuration(server: ServerState) -> None:
 
     def notify_events() -> None:
         server.notify_flags = config.integer("notify-keyspace-events")
+        server.keyspace.reports_overwrites = bool(
+            server.notify_flags & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)
+        )
         server.observers_changed()
 
     def expire() -> None:
@@ -69,7 +73,8 @@ def follow_configuration(server: ServerState) -> None:
         evictor.samples = config.integer("maxmemory-samples")
         server.eviction.time_limit_ns = time_limit_ns(config.integer("maxmemory-eviction-tenacity"))
         keyspace = server.keyspace
-        keyspace.set_frequencies(policy.endswith("lfu"))
+        keyspace.set_frequencies(policy.endswith("lfu"), is_lrm=policy.endswith("lrm"))
+        server.observers_changed()
         keyspace.frequency.log_factor = config.integer("lfu-log-factor")
         keyspace.frequency.decay_time_min = config.integer("lfu-decay-time")
 

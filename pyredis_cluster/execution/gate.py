@@ -203,6 +203,7 @@ def call(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
     reply, elapsed_ns = _run(session, entry, argv)
     if type(reply) is CommandError:
         server.count_error(entry, reply)
+    session.commands += 1
     for value, lru in touched:
         value.lru = lru
     blocked = session.blocked

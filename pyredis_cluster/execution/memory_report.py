@@ -105,7 +105,8 @@ class MemoryReport:
 def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
     """Measure a server's memory use. `facts` is the result of `Host.information`. O(databases + clients)."""
     used = used_bytes(server)
-    server.peak_memory = max(server.peak_memory, used)
+    if used > server.peak_memory:
+        server.peak_memory, server.peak_memory_ms = used, server.keyspace.now_ms
     return MemoryReport(
         used=used,
         peak=server.peak_memory,

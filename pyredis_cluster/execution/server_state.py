@@ -18,6 +18,7 @@ from pyredis_cluster.execution.acl.users import Users
 from pyredis_cluster.execution.authentication import Authentication
 from pyredis_cluster.execution.blocking import Blocking
 from pyredis_cluster.execution.buffer_cron import BufferCron
+from pyredis_cluster.execution.client_line import TOTALS_SINCE
 from pyredis_cluster.execution.command import FAST, TOUCHES_ARBITRARY_KEYS, Command
 from pyredis_cluster.execution.configuration import follow_configuration
 from pyredis_cluster.execution.debug_settings import DebugSettings
@@ -73,6 +74,15 @@ def _database_class(of: Version) -> type[Database]:
     return TimedDatabase
 
 
+def _session_class(of: Version) -> type[Session]:
+    """The class for the sessions of clients of a server that emulates version `of`."""
+    if not has(of, TOTALS_SINCE):
+        return Session
+    from pyredis_cluster.execution.counting_session import CountingSession
+
+    return CountingSession
+
+
 NEVER_NS = 2**63 - 1
 """A threshold that no command reaches."""
 
@@ -120,6 +130,8 @@ class ServerState:
         self.statistics = Statistics()
         self.metrics = Metrics(self.table.total_calls, self.statistics)
         self.peak_memory = 0
+        self.peak_memory_ms = 0
+        """The Unix time at which `peak_memory` was measured."""
         self.latency = LatencyMonitor(self.keyspace)
         self.replication = ReplicationState(random)
         self.replication_roles: ReplicationRoles | None = None
@@ -180,6 +192,7 @@ class ServerState:
         """The code of all function libraries, as snapshots and the AOF contain it."""
         self._resumed: list[Session] = []
         self._next_session_id = 1
+        self._session_class = _session_class(self.version)
         self.run_id = f"{random.getrandbits(160):040x}"
         self.update_time()
         self.started_ms = self.keyspace.now_ms
@@ -224,7 +237,7 @@ class ServerState:
 
     def open_session(self, connection: Connection) -> Session:
         """Create a session for a new client. The caller sets its addresses."""
-        session = Session(self, connection, self.new_session_id())
+        session = self._session_class(self, connection, self.new_session_id())
         self.sessions[session.id] = session
         self.statistics.connections_received += 1
         self.authentication.begin(session)
@@ -264,6 +277,7 @@ class ServerState:
             self.watches.sessions
             or self.blocking.waiting
             or self.notify_flags
+            or keyspace.is_lrm
             or keyspace.ledger is not None
             or self.tracking is not None
         )
@@ -275,6 +289,8 @@ class ServerState:
                 self.watches.touch(db.index, key)
             if self.tracking is not None and not event_class & NOTIFY_UNTOUCHED:
                 self.tracking.changed(key, event_class)
+            if self.keyspace.is_lrm and key in db.values:
+                db.values[key].lru = self.keyspace.lru_clock
             if self.blocking.waiting:
                 if event_class == NOTIFY_NEW:
                     self.blocking.signal(db.index, key)

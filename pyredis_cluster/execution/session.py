@@ -75,6 +75,7 @@ class Session:
         "buffers",
         "call",
         "channels",
+        "commands",
         "connection",
         "created_ms",
         "deny_blocking",
@@ -94,6 +95,8 @@ class Session:
         "library_version",
         "local_address",
         "name",
+        "net_input_bytes",
+        "net_output_bytes",
         "no_evict",
         "no_touch",
         "on_authentication",
@@ -143,6 +146,8 @@ class Session:
         self.created_ms = server.keyspace.now_ms
         self.last_interaction_ms = self.created_ms
         self.last_entry: Entry | None = None
+        self.commands = self.net_input_bytes = self.net_output_bytes = 0
+        """Totals for CLIENT LIST. They are only complete in the versions that show them."""
         self.is_readonly = False
         self.is_asking = False
         self.no_evict = False

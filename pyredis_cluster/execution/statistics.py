@@ -32,6 +32,7 @@ class Statistics:
     evicted_scripts: int = 0
     lazyfreed_objects: int = 0
     rdb_saves: int = 0
+    rdb_consecutive_failures: int = 0
     background_jobs: int = 0
     """The number of started background jobs. INFO calls it `total_forks`, as Redis forks for each job."""
     loop_cycles: int = 0

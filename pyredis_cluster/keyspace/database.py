@@ -6,7 +6,15 @@ from collections.abc import Callable
 from heapq import heapify, heappush
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
-from pyredis_cluster.config.events import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_KEY_MISS, NOTIFY_NEW
+from pyredis_cluster.config.events import (
+    NOTIFY_EXPIRED,
+    NOTIFY_GENERIC,
+    NOTIFY_KEY_MISS,
+    NOTIFY_NEW,
+    NOTIFY_OVERWRITTEN,
+    NOTIFY_TYPE_CHANGED,
+    NOTIFY_UNTOUCHED,
+)
 from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.scan_index import ScanIndex
@@ -229,6 +237,15 @@ class Database:
             self.values[key] = value
             if self.keyspace.lazy_free.server_del:
                 self.keyspace.lazy_free.note(old, lazily=True)
+            if self.keyspace.reports_overwrites:
+                self.notify_overwrite(key, old)
+
+    def notify_overwrite(self, key: bytes, old: Value | None) -> None:
+        """Publish the events for the replacement of the whole value `old`, if the key had one."""
+        if old is not None and self.keyspace.reports_overwrites:
+            self.notify(key, NOTIFY_OVERWRITTEN | NOTIFY_UNTOUCHED, b"overwritten")
+            if old.type_name != self.values[key].type_name:
+                self.notify(key, NOTIFY_TYPE_CHANGED | NOTIFY_UNTOUCHED, b"type_changed")
 
     def set_expire(self, key: bytes, when_ms: int) -> None:
         """Set the expiry time of an existing key, a Unix time in milliseconds. Amortised O(log n).

@@ -35,12 +35,12 @@ class Evictor:
 
     @property
     def policy(self) -> str:
-        """The eviction policy, one of eight. `noeviction` never selects a key."""
+        """The eviction policy. `noeviction` never selects a key."""
         return self._policy
 
     @policy.setter
     def policy(self, policy: str) -> None:
-        scores = {"lru": self._idleness, "lfu": self._rareness, "ttl": self._nearness}
+        scores = {"lru": self._idleness, "lrm": self._idleness, "lfu": self._rareness, "ttl": self._nearness}
         self._policy = policy
         self._is_volatile = policy.startswith("volatile-")
         self._score = scores.get(policy.rpartition("-")[2])

@@ -31,12 +31,14 @@ class ExpiryCycle:
         self._next_database = 0
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
+        self.expired_keys = 0
         self.elapsed_ns = 0
 
     def reset_statistics(self) -> None:
         """Set the statistics of the expiry cycle to 0, for CONFIG RESETSTAT."""
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
+        self.expired_keys = 0
 
     def run(self, budget_ns: int, after_each: Callable[[], None]) -> None:
         """Delete keys and fields that have expired at `Keyspace.now_ms`.
@@ -74,6 +76,7 @@ class ExpiryCycle:
             when_ms, key = heappop(db.deadlines)
             if expires.get(key) == when_ms:
                 db.expire(key)
+                self.expired_keys += 1
                 after_each()
             taken += 1
             if taken % _KEYS_PER_LOOK == 0 and self._monotonic_ns() >= deadline_ns:

@@ -55,6 +55,7 @@ class Keyspace:
         "frequency",
         "hits",
         "is_lfu",
+        "is_lrm",
         "keeps_expired",
         "lazy_free",
         "ledger",
@@ -68,6 +69,7 @@ class Keyspace:
         "propagate",
         "random",
         "recording",
+        "reports_overwrites",
         "slotted",
         "touch_lfu",
         "unsettled",
@@ -113,6 +115,10 @@ class Keyspace:
         """Called before each write instead of setting the access time; None if nothing else is to be done."""
         self.is_lfu = False
         """Whether access fields contain frequencies (`keyspace.frequency`), not times."""
+        self.is_lrm = False
+        """Whether access fields contain the time of the last change, which `observer` must set."""
+        self.reports_overwrites = False
+        """Whether the events `overwritten` or `type_changed` are published."""
         self.frequency = Frequency(random)
         self.ledger: MemoryLedger | None = None
         """The size of each key, kept only while there is a memory limit."""
@@ -124,10 +130,14 @@ class Keyspace:
         """Count one more access in `field`, which says how often a value is used. Returns the new field."""
         return self.frequency.used(field, self.lru_clock)
 
-    def set_frequencies(self, on: bool) -> None:
-        """Choose whether values record how often they are used (LFU), or when they were last used."""
+    def set_frequencies(self, on: bool, *, is_lrm: bool = False) -> None:
+        """Choose whether values record how often they are used (LFU), or when they were last used.
+
+        With `is_lrm`, they record when they were last modified, so a mere access leaves the field as it is.
+        """
         self.is_lfu = on
-        self.touch_lfu = self.note_use if on else None
+        self.is_lrm = is_lrm
+        self.touch_lfu = self.note_use if on else (lambda field: field) if is_lrm else None
         self._choose_on_write()
 
     def preserve_with(self, preserve: WriteObserver | None) -> None:

@@ -70,6 +70,36 @@ class Position:
 _OF_TRANSFER: Final = (Prepare, Announce, Store, Load)
 
 
+class LinkHistory:
+    """How often a replica has tried to reach its current primary, and for how long the link was down."""
+
+    def __init__(self) -> None:
+        self.total_attempts = 0
+        self.current_attempts = 0
+        """The attempts since the link last went down."""
+        self.up_since_s = 0
+        self._down_since_s = 0
+        self._earlier_down_s = 0
+
+    def attempted(self) -> None:
+        """Count an attempt to connect."""
+        self.total_attempts += 1
+        self.current_attempts += 1
+
+    def came_up(self, now_s: int) -> None:
+        """Note that the stream has begun."""
+        self._earlier_down_s = self.total_down_s(now_s)
+        self._down_since_s, self.up_since_s = 0, now_s
+
+    def went_down(self, now_s: int) -> None:
+        """Note that the stream has ended."""
+        self._down_since_s, self.current_attempts = now_s, 0
+
+    def total_down_s(self, now_s: int) -> int:
+        """The seconds without a link since it first came up."""
+        return self._earlier_down_s + (now_s - self._down_since_s if self._down_since_s else 0)
+
+
 class ReplicaSide:
     """The link from this server to its primary, if it has one."""
 
@@ -84,6 +114,7 @@ class ReplicaSide:
         """Whether the server reads nothing from the primary now, as loading is slower than the transfer."""
         self.down_since_s = 0
         """When the link went down; 0 if it was never up."""
+        self.history = LinkHistory()
         self.last_io_s = 0
         """When the primary last sent anything."""
         self.out: list[Effect] = []
@@ -120,6 +151,7 @@ class ReplicaSide:
         was_primary = self.primary is None
         self._lose_stream(now_s)
         self.primary = (host, port)
+        self.history = LinkHistory()
         self._is_failover = is_failover
         self._cancel()
         if was_primary:
@@ -390,6 +422,7 @@ class ReplicaSide:
     def _come_up(self, now_s: int) -> None:
         self.state = LinkState.CONNECTED
         self.down_since_s = 0
+        self.history.came_up(now_s)
         self.last_io_s = now_s
 
     def _connect(self, now_s: int) -> None:
@@ -402,6 +435,7 @@ class ReplicaSide:
         assert self.primary is not None
         self.state = LinkState.CONNECTING
         self.last_io_s = now_s
+        self.history.attempted()
         self.out.append(Connect(*self.primary))
         self._log("MASTER <-> REPLICA sync started")
 
@@ -458,6 +492,7 @@ class ReplicaSide:
         self.out.append(Disconnect())
         self.state = LinkState.CONNECT
         self.down_since_s = now_s
+        self.history.went_down(now_s)
 
     def _log(self, text: str, *, is_warning: bool = False) -> None:
         self.out.append(Log(text, is_warning))

@@ -47,6 +47,7 @@ def _check_time(state: SentinelState) -> None:
     state.previous_tick_ms = state.now_ms
     if passed_ms < 0 or passed_ms > state.periods.tilt_trigger_ms:
         state.is_tilted = True
+        state.tilt_count += 1
         state.tilt_start_ms = state.now_ms
         tell(state, "warning", b"+tilt", None, b"#tilt mode entered")
 

@@ -60,6 +60,7 @@ class SentinelState:
 
         self.is_tilted = False
         self.tilt_start_ms = 0
+        self.tilt_count = 0
         self.previous_tick_ms = now_ms()
         self.simulated_failures = 0
         self.scripts = Scripts()

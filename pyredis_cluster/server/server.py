@@ -15,7 +15,6 @@ from pyredis_cluster.execution.server_state import ServerState
 from pyredis_cluster.execution.table import RenameError
 from pyredis_cluster.server.aof.append_only import AppendOnlyFile
 from pyredis_cluster.server.clients.clients import Clients, describe
-from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.clients.eviction import ClientEviction
 from pyredis_cluster.server.clients.limits import IdleTimeout
 from pyredis_cluster.server.config_file import ConfigFile
@@ -105,7 +104,7 @@ class Server:
             config,
             self.log,
             self.network.on(CLIENT),
-            lambda: ClientConnection(self),
+            self.clients.new_connection,
             self.tls.for_clients,
         )
         self.background = BackgroundJobs(

@@ -47,6 +47,12 @@ def newer_sections(server: ServerState, wanted: set[str]) -> list[tuple[str, Fie
         if title.lower() in wanted:
             sections.append((title, describe(server, facts)))
         sections += following(title)
+    return extended(server, sections)
+
+
+def extended(server: ServerState, sections: list[tuple[str, Fields]]) -> list[tuple[str, Fields]]:
+    """The same sections with the fields that the server's version has added."""
+    layout = _layout(server.version)
     return [(title, layout.extended(server, title, fields)) for title, fields in sections]
 
 

@@ -60,7 +60,7 @@ class AclLog:
         self._server.statistics.acl_denials[reason] += 1
         now_ms = self._server.keyspace.now_ms
         # Store the client's last command, which the log entry shows. `Session.execute` does not always do it.
-        session.last_entry = self._server.table.find(session.running_argv)
+        session.last_entry = self._server.table.find(session.running_argv) if session.running_argv else None
         new = LogEntry(
             self._next_id, reason, context, subject, username, client_line(session), now_ms, now_ms
         )

@@ -34,6 +34,7 @@ class Reason(IntEnum):
     KEY = 2
     AUTH = 3
     CHANNEL = 4
+    TLS_CERT = 5
 
 
 class Denial(NamedTuple):

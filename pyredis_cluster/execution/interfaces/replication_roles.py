@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.replication.replica import LinkHistory
 
 NO_FAILOVER: Final = "no-failover"
 
@@ -55,6 +56,10 @@ class ReplicationRoles(Protocol):
     @property
     def failover_state(self) -> str:
         """`no-failover`, `waiting-for-sync` or `failover-in-progress`."""
+
+    @property
+    def link_history(self) -> LinkHistory:
+        """The attempts to reach the primary, and the time without a link."""
 
     def info(self) -> Iterable[tuple[str, object]]:
         """The fields of INFO that only replicas have."""

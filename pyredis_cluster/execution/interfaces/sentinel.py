@@ -106,6 +106,9 @@ class Sentinel(Protocol):
     def info_fields(self) -> Sequence[tuple[bytes, bytes]]:
         """The fields of INFO's section `Sentinel`."""
 
+    def tilt_count(self) -> int:
+        """How often this sentinel has entered TILT."""
+
     def role(self) -> Reply:
         """The reply of ROLE."""
 

@@ -6,14 +6,15 @@ import asyncio
 import socket
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.execution.client_line import client_line
+from pyredis_cluster.execution.client_line import TOTALS_SINCE, client_line
 from pyredis_cluster.protocol.errors import CommandError, ProtocolError
 from pyredis_cluster.protocol.words import quote_word
+from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.clients.limits import Admission, OutputLimits
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
-    from pyredis_cluster.server.clients.connection import ClientConnection
     from pyredis_cluster.server.server import Server
 
 _SAMPLE_BYTES = 128
@@ -46,6 +47,14 @@ class Clients:
         peer = transport.get_extra_info("peername")
         is_unix = not isinstance(peer, tuple)
         return self.admission.refusal("" if is_unix else peer[0], is_unix=is_unix)
+
+    def new_connection(self) -> ClientConnection:
+        """Create the protocol object for an accepted socket."""
+        if not has(self._server.config.version, TOTALS_SINCE):
+            return ClientConnection(self._server)
+        from pyredis_cluster.server.clients.newer_connection import NewerConnection
+
+        return NewerConnection(self._server)
 
     def connected(self, connection: ClientConnection, session: Session, transport: asyncio.Transport) -> None:
         """Register a new client, and store its address and other data about the connection."""

@@ -104,7 +104,11 @@ class PrimaryStream(Connection):
         unlike_requests = propagation.unlike_requests
         if state.write_stops.has_disk_error and not self._may_go_on(requests):
             return False
-        self.session.apply(requests)
+        session = self.session
+        commands = session.commands + len(requests)
+        session.apply(requests)
+        session.commands = commands
+        session.net_input_bytes += len(wire)
         if batch and _is_plain(wire):
             # Write the received bytes to the AOF, which saves encoding the requests again.
             propagation.fold(start, unlike_requests, requests, wire)

@@ -10,7 +10,7 @@ from pyredis_cluster.execution.interfaces import replication_roles as interface
 from pyredis_cluster.execution.pause import PausePurpose
 from pyredis_cluster.replication.failover import Failover, FailoverState, FailoverTimeoutError
 from pyredis_cluster.replication.handshake import NO_OFFSET
-from pyredis_cluster.replication.replica import LinkState, Position, ReplicaSide
+from pyredis_cluster.replication.replica import LinkHistory, LinkState, Position, ReplicaSide
 from pyredis_cluster.server.replication import primary_link
 from pyredis_cluster.server.replication.primary_link import PrimaryLink
 
@@ -91,6 +91,10 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
     @property
     def session(self) -> Session | None:
         return self._link.stream.session if self._link.stream is not None else None
+
+    @property
+    def link_history(self) -> LinkHistory:
+        return self._side.history
 
     def info(self) -> Iterator[tuple[str, object]]:
         side, now_s, config = self._side, self._now_s(), self._config

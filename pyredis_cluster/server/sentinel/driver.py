@@ -267,5 +267,8 @@ class SentinelDriver(Sentinel):
     def info_fields(self) -> Sequence[tuple[bytes, bytes]]:
         return describe.info_fields(self._sentinel)
 
+    def tilt_count(self) -> int:
+        return self._sentinel.tilt_count
+
     def role(self) -> Reply:
         return [b"sentinel", list(self._sentinel.masters)]

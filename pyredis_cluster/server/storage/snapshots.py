@@ -289,11 +289,13 @@ class Snapshots(interface.Snapshots):
         else:
             log.warning("Background saving error")
             self.last_save_ok = False
+            self._server.state.statistics.rdb_consecutive_failures += 1
             self._judge_writes()
 
     def _succeeded(self) -> None:
         self.last_save_s = self._now_s()
         self.last_save_ok = True
+        self._server.state.statistics.rdb_consecutive_failures = 0
         self._judge_writes()
 
     def _judge_writes(self) -> None:

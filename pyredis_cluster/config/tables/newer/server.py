@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyredis_cluster.config.directive import number, special, yes_no
-from pyredis_cluster.config.kinds import BadValue, YesNo
-from pyredis_cluster.config.tables.newer import Declarations
+from pyredis_cluster.config.events import KeyspaceEvents
+from pyredis_cluster.config.kinds import BadValue, Choice, YesNo
+from pyredis_cluster.config.tables.newer import Declarations, changed
 
 
 class _OnlyFromStart(YesNo):
@@ -22,6 +23,18 @@ class _OnlyFromStart(YesNo):
         return super().parse(words, current)
 
 
+class _CertificateField(Choice):
+    """A choice whose words keep their capitals."""
+
+    def parse(self, words: Sequence[bytes], current: str) -> str:
+        spellings = {word.lower().encode(): word for word in self.words}
+        return spellings.get(words[0].lower()) or super().parse(words, current)
+
+
+_POLICIES = Choice(
+    *("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm"),
+    *("allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"),
+)
 _DEPRECATED_LUA = "Give scripts `getfenv`, `setfenv` and `newproxy`."
 
 DIRECTIVES: Declarations = [
@@ -43,4 +56,14 @@ DIRECTIVES: Declarations = [
         since="8.6.0",
     ),
     yes_no("lua-enable-deprecated-api", False, _DEPRECATED_LUA, immutable=True, hidden=True, since="7.4.0"),
+    special(
+        "tls-auth-clients-user",
+        _CertificateField("CN", "off"),
+        "off",
+        "Field of a client's certificate that names the user as whom it is logged in.",
+        since="8.6.0,valkey-9.0.0",
+    ),
+    changed("tls-auth-clients-user", "valkey-9.1.0", kind=_CertificateField("CN", "URI", "off")),
+    changed("maxmemory-policy", "8.6.0", kind=_POLICIES),
+    changed("notify-keyspace-events", "8.2.0", kind=KeyspaceEvents(with_overwrites=True)),
 ]

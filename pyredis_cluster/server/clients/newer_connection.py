@@ -1,0 +1,76 @@
+"""The connection of a client in Redis from 8.2 on and in Valkey. Older versions do not import this module.
+
+It counts the client's bytes for CLIENT LIST, and can log the client in by its TLS certificate.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any, cast
+
+from pyredis_cluster.execution.acl.permissions import Reason
+from pyredis_cluster.server.clients.connection import ClientConnection
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.session import Session
+
+
+class _CountingTransport:
+    """Stands for a transport, and adds the bytes that are written to it to a session's total."""
+
+    def __init__(self, transport: asyncio.Transport, session: Session) -> None:
+        self._transport = transport
+        self._session = session
+
+    def write(self, data: bytes) -> None:
+        self._session.net_output_bytes += len(data)
+        self._transport.write(data)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._transport, name)
+
+
+class NewerConnection(ClientConnection):
+    """A connection with byte counters and `tls-auth-clients-user`."""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Called by asyncio for a new connection. Registers the client or refuses it."""
+        super().connection_made(transport)
+        session, config = self.session, self._state.config
+        if session is None:
+            return
+        self._transport = cast(
+            asyncio.Transport, _CountingTransport(cast(asyncio.Transport, transport), session)
+        )
+        if session.uses_tls and config.has("tls-auth-clients-user"):
+            # The certificate is empty unless it was verified.
+            certificate = transport.get_extra_info("ssl_object").getpeercert() or {}
+            _log_in(session, _names_in(certificate, config.text("tls-auth-clients-user")))
+
+    def data_received(self, data: bytes) -> None:
+        """Called by asyncio with received data."""
+        if self.session is not None:
+            self.session.net_input_bytes += len(data)
+        ClientConnection.data_received(self, data)
+
+
+def _names_in(certificate: dict[str, Any], field: str) -> list[bytes]:
+    """The first common name of a certificate for `CN`, all its URIs for `URI`, and no name for `off`."""
+    if field == "CN":
+        subject = [pair for part in certificate.get("subject", ()) for pair in part]
+        return [name.encode() for kind, name in subject if kind == "commonName"][:1]
+    return [name.encode() for kind, name in certificate.get("subjectAltName", ()) if kind == field]
+
+
+def _log_in(session: Session, names: list[bytes]) -> None:
+    """Log the client in as the first enabled user in `names`. If none is, add the last name to ACL LOG."""
+    server = session.server
+    for user in map(server.users.get, names):
+        if user is not None and user.is_enabled:
+            session.user = user
+            session.is_authenticated = True
+            server.authentication.update(session)
+            return
+    if names:
+        server.update_time()
+        server.acl_log.note(session, Reason.TLS_CERT, b"toplevel", b"", names[-1])
