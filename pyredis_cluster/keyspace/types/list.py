@@ -98,6 +98,22 @@ class List(Value):
         return built
 
     @classmethod
+    def of_listpack(cls, elements: list[bytes], size: int, fill: int) -> Self:
+        """A new list that uses `elements`, which come from one listpack of `size` bytes. O(1).
+
+        The list becomes a quicklist with one node if the listpack is too large for `fill`.
+        """
+        made = cls()
+        made._tail = elements
+        size_limit, count_limit = node_limits(fill)
+        if size <= size_limit and len(elements) <= count_limit:
+            made._bytes = size
+        else:
+            made._quicklist = quicklist_for(fill)
+            made._quicklist.append_node(len(elements), size)
+        return made
+
+    @classmethod
     def of_nodes(cls, elements: list[bytes], quicklist: Quicklist, fill: int | None) -> Self:
         """A new list that uses `elements` without copying them, with the nodes of `quicklist`. O(1).
 

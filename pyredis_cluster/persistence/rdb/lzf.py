@@ -7,12 +7,20 @@ A compressed string is a sequence of instructions, which differ by their first b
     111ooooo llllllll oooooooo    the same for l + 9 bytes
 
 A copy may overlap its own output. That is how a byte is repeated.
+
+liblzf, which Redis uses too, does the work where a wheel of it is installed. Elsewhere Python does.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import cache
+
 _LITERAL_END = 32
 _LONG_COPY = 7
+_MOST_GROWTH = 88
+"""The longest copy makes 264 bytes of 3."""
+_LIBRARY_LIMIT_BYTES = 1 << 30
 
 
 def decompress(data: bytes, length: int) -> bytes:
@@ -20,6 +28,27 @@ def decompress(data: bytes, length: int) -> bytes:
 
     Raises ValueError if `data` is invalid or has another length.
     """
+    # The library allocates `length` bytes before it looks at the data, and counts them in 32 bits.
+    is_plausible = 0 < length <= _MOST_GROWTH * len(data) < _LIBRARY_LIMIT_BYTES
+    out = _fastest()(data, length) if is_plausible else decompress_in_python(data, length)
+    if out is None or len(out) != length:
+        raise ValueError("another length than announced")
+    return out
+
+
+@cache
+def _fastest() -> Callable[[bytes, int], bytes | None]:
+    """The fastest function that decompresses. It is imported at first use, so that a server starts faster."""
+    try:
+        import lzf
+    except ImportError:
+        return decompress_in_python
+    function: Callable[[bytes, int], bytes | None] = lzf.decompress
+    return function
+
+
+def decompress_in_python(data: bytes, length: int) -> bytes:
+    """`decompress` without the library."""
     out = bytearray()
     size = len(data)
     position = 0

@@ -18,7 +18,6 @@ Sources: listpack.c, ziplist.c, intset.c and zipmap.c of Redis 7.2.
 
 from __future__ import annotations
 
-from itertools import islice
 from operator import lt
 from struct import Struct, unpack_from
 
@@ -62,9 +61,10 @@ def listpack_elements(data: bytes) -> list[bytes]:
             position += 2
         elif head < 0xC0:
             start = position + 1
-            position = start + (head & 0x3F)
+            entry_bytes = head - 0x7F
+            position += entry_bytes
             # The entry's length must follow the string. It is missing if the string reaches the end mark.
-            if position >= end or data[position] != (head & 0x3F) + 1:
+            if position >= end or data[position] != entry_bytes:
                 raise ValueError("wrong length behind an element")
             append(data[start:position])
             position += 1
@@ -194,9 +194,9 @@ def intset_members(data: bytes) -> list[bytes]:
     if form is None or count == 0 or _INTSET_HEADER.size + count * width != len(data):
         raise ValueError("another size than the header says")
     members: tuple[int, ...] = unpack_from(f"<{count}{form}", data, _INTSET_HEADER.size)
-    if not all(map(lt, members, islice(members, 1, None))):
+    if not all(map(lt, members, members[1:])):
         raise ValueError("not ascending")
-    return [b"%d" % member for member in members]
+    return (b"%d " * count % members).split()
 
 
 def zipmap_pairs(data: bytes) -> list[tuple[bytes, bytes]]:

@@ -17,6 +17,8 @@ means that the data has ended; `values` and `reader` turn it into an `RdbError`.
 
 from __future__ import annotations
 
+from struct import Struct
+
 from pyredis_cluster.persistence.rdb.errors import RdbError, short_read
 from pyredis_cluster.persistence.rdb.lzf import decompress
 from pyredis_cluster.persistence.rdb.opcodes import (
@@ -30,6 +32,9 @@ from pyredis_cluster.persistence.rdb.opcodes import (
 
 SMALL_INTEGERS = tuple(b"%d" % number for number in (*range(128), *range(-128, 0)))
 """The decimal text of each signed 8-bit integer. The index is the byte that stores the integer."""
+
+_unpack_int16 = Struct("<h").unpack_from
+_unpack_int32 = Struct("<i").unpack_from
 
 
 def read_length(data: bytes, position: int) -> tuple[int, int]:
@@ -76,13 +81,16 @@ def _read_encoded(data: bytes, position: int, head: int) -> tuple[bytes, int]:
         end = position + (3 if head == ENCODED_INT16 else 5)
         if end > len(data):
             raise short_read(position)
-        return b"%d" % int.from_bytes(data[position + 1 : end], "little", signed=True), end
+        return b"%d" % (_unpack_int16 if head == ENCODED_INT16 else _unpack_int32)(data, position + 1), end
     if head != ENCODED_LZF:
         raise RdbError(f"Unknown RDB string encoding type {head & 63}", position)
     packed_length = data[position + 1]
     length = data[position + 2]
     start = position + 3
-    if packed_length >= 64 or length >= 64:
+    if packed_length < 64 <= length < 128:
+        length = (length & 63) << 8 | data[start]
+        start += 1
+    elif packed_length >= 64 or length >= 64:
         packed_length, start = read_length(data, position + 1)
         length, start = read_length(data, start)
     end = start + packed_length
@@ -110,6 +118,14 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
         elif head < 128:
             start = position + 2
             position = start + ((head & 63) << 8 | data[position + 1])
+        elif head == ENCODED_INT32 and position + 5 <= size:
+            append(b"%d" % _unpack_int32(data, position + 1))
+            position += 5
+            continue
+        elif head >= ENCODED_INT8:
+            string, position = _read_encoded(data, position, head)
+            append(string)
+            continue
         else:
             string, position = read_string(data, position)
             append(string)

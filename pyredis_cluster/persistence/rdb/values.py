@@ -21,7 +21,7 @@ Source: rdbLoadObject of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Callable
-from math import inf
+from math import inf, isnan
 from struct import Struct
 from typing import Final
 
@@ -50,6 +50,8 @@ from pyredis_cluster.protocol.numbers import float_of_any_size, integer_or_none
 _INTSET_MAX_ENTRIES = 1 << 30
 _MODULE_NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 _DOUBLE = Struct("<d")
+_ORDINARY_IN_SCORES = b"0123456789+-.einf"
+"""Python's `float` and Redis agree on all texts that have only these characters."""
 _SPECIAL_SCORES = {253: float("nan"), 254: inf, 255: -inf}
 
 _Loader = Callable[[bytes, int, EncodingLimits], tuple[Value, int]]
@@ -133,10 +135,16 @@ def _set_of(members: dict[bytes, None], kind: SetEncoding) -> Set:
 def _hash(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
     count, start = _read_count(data, position)
     strings, position = read_strings(data, start, 2 * count)
-    fields = dict(zip(strings[::2], strings[1::2], strict=True))
+    fields = _paired(strings)
     if len(fields) != count:
         raise RdbError("Duplicate hash fields detected", start)
     return Hash.of_fields(fields, limits), position
+
+
+def _paired(elements: list[bytes]) -> dict[bytes, bytes]:
+    """A dict of keys and values that come by turns. A last key without a value is left out."""
+    each = iter(elements)
+    return dict(zip(each, each))  # noqa: B905 (a keyword makes the call much slower)
 
 
 def _sorted_set_text(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
@@ -189,7 +197,7 @@ def _sorted_set_binary(data: bytes, position: int, limits: EncodingLimits) -> tu
 
 
 def _sorted_set_of(scores: dict[bytes, float], count: int, start: int, limits: EncodingLimits) -> SortedSet:
-    if any(score != score for score in scores.values()):
+    if any(map(isnan, scores.values())):
         raise RdbError("Zset with NAN score detected", start)
     if len(scores) != count:
         raise RdbError("Duplicate zset fields detected", start)
@@ -214,6 +222,8 @@ def _list_quicklist(data: bytes, position: int, limits: EncodingLimits) -> tuple
 def _list_quicklist_2(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
     count, position = _read_count(data, position)
     fill = limits.list_max_listpack_size
+    if count == 1 and data[position] == opcodes.QUICKLIST_NODE_PACKED:
+        return _list_listpack(data, position, fill)
     quicklist = quicklist_for(fill)
     elements: list[bytes] = []
     is_packed = False
@@ -235,6 +245,17 @@ def _list_quicklist_2(data: bytes, position: int, limits: EncodingLimits) -> tup
         else:
             raise RdbError("Quicklist integrity check failed.", start)
     return _list_of(elements, quicklist, fill if is_packed else None, position), position
+
+
+def _list_listpack(data: bytes, start: int, fill: int) -> tuple[Value, int]:
+    """Read the only node of a list. Most lists are so short, and need no `Quicklist`."""
+    blob, position = read_string(data, start + 1)
+    if not blob:
+        raise short_read(position)
+    elements = _unpacked(listpack_elements, blob, "Listpack integrity check failed.", start)
+    if not elements:
+        raise EmptyValueError(position)
+    return List.of_listpack(elements, len(blob), fill), position
 
 
 def _list_of(elements: list[bytes], quicklist: Quicklist, fill: int | None, position: int) -> List:
@@ -292,9 +313,7 @@ def _packed_pairs(
     elements = _unpacked(decode, blob, message, start)
     if not elements:
         raise EmptyValueError(position)
-    if len(elements) & 1:
-        raise RdbError(message, start)
-    pairs = dict(zip(elements[::2], elements[1::2], strict=True))
+    pairs = _paired(elements)
     if 2 * len(pairs) != len(elements):
         raise RdbError(message, start)
     return pairs, position
@@ -305,14 +324,26 @@ def _sorted_set_packed(
 ) -> tuple[Value, int]:
     start = position
     pairs, position = _packed_pairs(decode, data, position, message)
-    scores: dict[bytes, float] = {}
-    for member, text in pairs.items():
-        score = float(text) if len(text) < 16 and text.isdigit() else float_of_any_size(text)
-        if score is None:
-            raise RdbError(message, start)
-        scores[member] = score
+    try:
+        scores = _with_scores(pairs)
+    except ValueError:
+        raise RdbError(message, start) from None
     is_listpack = len(scores) <= limits.zset_max_listpack_entries
     return SortedSet.of(scores, limits, is_listpack=is_listpack), position
+
+
+def _with_scores(texts: dict[bytes, bytes]) -> dict[bytes, float]:
+    """The members with their scores as numbers. Raises ValueError if a text is no score."""
+    is_ordinary = not b"".join(texts.values()).translate(None, _ORDINARY_IN_SCORES)
+    parse = float if is_ordinary else _score
+    return {member: parse(text) for member, text in texts.items()}
+
+
+def _score(text: bytes) -> float:
+    score = float_of_any_size(text)
+    if score is None:
+        raise ValueError("no score")
+    return score
 
 
 def _sorted_set_ziplist(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
+import random
+import sys
+
 import pytest
 
+from pyredis_cluster.persistence.rdb import lzf
 from pyredis_cluster.persistence.rdb.lzf import decompress
+
+
+@pytest.fixture(autouse=True, params=["library", "python"])
+def _implementation(request, monkeypatch):
+    if request.param == "library":
+        pytest.importorskip("lzf")
+    else:
+        monkeypatch.setitem(sys.modules, "lzf", None)
+    monkeypatch.setattr(lzf, "_fastest", lzf._fastest.__wrapped__)
 
 
 @pytest.mark.parametrize(
@@ -43,6 +56,21 @@ def test_instructions(data: bytes, expected: bytes) -> None:
 def test_nonsense_is_refused(data: bytes, length: int) -> None:
     with pytest.raises(ValueError, match=r".+"):
         decompress(data, length)
+
+
+def test_damaged_data_gives_the_same_result_as_in_python() -> None:
+    def result(function, data, length):
+        try:
+            return function(data, length)
+        except ValueError:
+            return None
+
+    chooser = random.Random(1)
+    for _ in range(1000):
+        data = bytearray(b"\x02abc\x20\x02\xe0\x01\x03\x00z")
+        data[chooser.randrange(len(data))] = chooser.randrange(256)
+        damaged = bytes(data[: chooser.choice((4, 7, 9, 11, 11))]), chooser.choice((3, 16, 17, 17))
+        assert result(decompress, *damaged) == result(lzf.decompress_in_python, *damaged)
 
 
 def test_far_references() -> None:
