@@ -13,6 +13,7 @@ import signal
 import subprocess
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -108,9 +109,11 @@ class SentinelProcess:
 
         Raises AssertionError with the sentinel's log if it does not start.
         """
+        # The file must come before options such as `--redis-version`.
+        command = list(takewhile(lambda word: not word.startswith("--"), self.program.argv))
         with open(self.home / "log.txt", "ab") as log:
             self._process = subprocess.Popen(
-                [*self.program.argv, str(self.config), "--sentinel"],
+                [*command, str(self.config), *self.program.argv[len(command) :], "--sentinel"],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,

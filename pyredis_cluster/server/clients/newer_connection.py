@@ -36,22 +36,29 @@ class NewerConnection(ClientConnection):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Called by asyncio for a new connection. Registers the client or refuses it."""
         super().connection_made(transport)
-        session, config = self.session, self._state.config
+        session = self.session
         if session is None:
             return
         self._transport = cast(
             asyncio.Transport, _CountingTransport(cast(asyncio.Transport, transport), session)
         )
-        if session.uses_tls and config.has("tls-auth-clients-user"):
-            # The certificate is empty unless it was verified.
-            certificate = transport.get_extra_info("ssl_object").getpeercert() or {}
-            _log_in(session, _names_in(certificate, config.text("tls-auth-clients-user")))
 
     def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received data."""
-        if self.session is not None:
-            self.session.net_input_bytes += len(data)
+        """Called by asyncio with received data. The first data tells that a TLS handshake is over."""
+        session = self.session
+        if session is not None:
+            if not session.net_input_bytes and session.uses_tls:
+                _log_in(session, self._certified_names())
+            session.net_input_bytes += len(data)
         ClientConnection.data_received(self, data)
+
+    def _certified_names(self) -> list[bytes]:
+        config = self._state.config
+        if self._transport is None or not config.has("tls-auth-clients-user"):
+            return []
+        # The certificate is empty unless it was verified.
+        certificate = self._transport.get_extra_info("ssl_object").getpeercert() or {}
+        return _names_in(certificate, config.text("tls-auth-clients-user"))
 
 
 def _names_in(certificate: dict[str, Any], field: str) -> list[bytes]:
