@@ -131,7 +131,7 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     value = restore_payload(
         argv[3],
         keyspace.limits,
-        now_ms=keyspace.now_ms,
+        now_ms=keyspace.drops_fields_before_ms,
         check_crc=call.server.debug.checks_checksums,
         log=call.server.host.log.verbose,
     )

@@ -354,6 +354,13 @@ def hincrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     The new value as a bulk string. Propagated as HSET, so that replicas need not compute it. Raises an error
     unless the old value and the increment are floats and their sum is finite.
     """
+    text = add_float(call, argv)
+    call.propagate(b"HSET", argv[1], argv[2], text)
+    return text
+
+
+def add_float(call: Call, argv: list[bytes]) -> bytes:
+    """Run HINCRBYFLOAT and return the new value. The caller must propagate it."""
     from pyredis_cluster.protocol.long_double import add, format_long_double, long_double
 
     increment = long_double(argv[3])
@@ -372,7 +379,6 @@ def hincrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     text = format_long_double(total)
     value.change(field, text, call.keyspace.limits)
     db.changed(key, NOTIFY_HASH, b"hincrbyfloat")
-    call.propagate(b"HSET", key, field, text)
     return text
 
 

@@ -69,9 +69,9 @@ def _database_class(of: Version) -> type[Database]:
     """The class for the databases of a server that emulates version `of`."""
     if not has(of, "7.4.0,valkey-9.0.0"):
         return Database
-    from pyredis_cluster.keyspace.field_expiry import TimedDatabase
+    from pyredis_cluster.keyspace.field_expiry import TimedDatabase, ValkeyTimedDatabase
 
-    return TimedDatabase
+    return ValkeyTimedDatabase if has(of, "valkey-9.0.0") else TimedDatabase
 
 
 def _session_class(of: Version) -> type[Session]:

@@ -81,7 +81,7 @@ def _with_field_times(digest: int, value: TimedHash) -> int:
 
     In Redis, the digest of a field is another one if the field has an expiry time.
     """
-    for field in value.times if value.is_live else ():
+    for field in value.times if value.has_redis_form else ():
         pair = _chain(_chain(0, field), value.fields[field])
         # Remove the field from the digest: `_add` is an XOR, so adding the same data again undoes it.
         digest = _add(digest, _bytes(pair))

@@ -31,14 +31,14 @@ class ExpiryCycle:
         self._next_database = 0
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
-        self.expired_keys = 0
+        self.expired_keys = self.expired_fields = 0
         self.elapsed_ns = 0
 
     def reset_statistics(self) -> None:
         """Set the statistics of the expiry cycle to 0, for CONFIG RESETSTAT."""
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
-        self.expired_keys = 0
+        self.expired_keys = self.expired_fields = 0
 
     def run(self, budget_ns: int, after_each: Callable[[], None]) -> None:
         """Delete keys and fields that have expired at `Keyspace.now_ms`.
@@ -51,6 +51,7 @@ class ExpiryCycle:
         started_ns = self._monotonic_ns()
         deadline_ns = started_ns + budget_ns
         databases = self._keyspace.databases
+        fields_before = self._keyspace.expired_fields
         is_done = True
         for _ in databases:
             self._next_database %= len(databases)
@@ -58,6 +59,7 @@ class ExpiryCycle:
                 is_done = False
                 break
             self._next_database += 1
+        self.expired_fields += self._keyspace.expired_fields - fields_before
         if not is_done:
             self.time_cap_reached_count += 1
         current = 0.0 if is_done else self._sampled_percentage()

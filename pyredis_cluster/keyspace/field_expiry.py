@@ -1,8 +1,8 @@
-"""Databases in which fields of hashes expire, as in Redis 7.4. Servers of older versions do not import this.
+"""Databases in which fields of hashes expire, as in Redis 7.4 and Valkey 9. Older versions don't import this.
 
-As for keys, a heap of times shows which hashes have expired fields. Redis deletes an expired field when a
-command looks at it, or at the next expiry cycle. Here any command that looks at the hash deletes all that
-have expired, so HLEN never counts them.
+As for keys, a heap of times shows which hashes have expired fields. Until the next expiry cycle, real servers
+keep most expired fields and hide them. Here any command that looks at the hash first deletes all that have
+expired, as if the cycle had just run. So HLEN never counts them.
 """
 
 from __future__ import annotations
@@ -11,8 +11,10 @@ from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.config.events import NOTIFY_HASH
+from pyredis_cluster.config.events import NOTIFY_EXPIRED, NOTIFY_HASH
 from pyredis_cluster.keyspace.database import Database
+from pyredis_cluster.keyspace.lazy_free import deletion
+from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 from pyredis_cluster.keyspace.types.value import Value
 
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.keyspace import Keyspace
 
 
+_BATCH = 1024
+"""The most fields that are expired in one step, so that an expiry cycle can keep its time limit."""
 _STALE_DEADLINES = 64
 """The heap is rebuilt when its outdated entries outnumber the valid ones by more than this."""
 
@@ -58,9 +62,19 @@ class TimedDatabase(Database):
         self.due_ms.pop(key, None)
         return super().discard(key)
 
+    def timed(self, key: bytes, value: Hash) -> TimedHash:
+        """The hash `value` at `key` as one whose fields can expire. A plain hash is replaced, in O(n)."""
+        if not isinstance(value, TimedHash):
+            value = self.values[key] = TimedHash.from_hash(value)
+            self._start_expiring(value)
+        return value
+
+    def _start_expiring(self, value: TimedHash) -> None:
+        value.start_expiring(self.keyspace.limits)
+
     def follow(self, key: bytes, value: TimedHash) -> None:
         """Expire the fields of `value` from now on. Call this also after a field has got an earlier time."""
-        value.start_expiring(self.keyspace.limits)
+        self._start_expiring(value)
         when_ms = value.next_ms()
         if when_ms is not None and when_ms < self.due_ms.get(key, 1 << 63):
             self.due_ms[key] = when_ms
@@ -83,31 +97,35 @@ class TimedDatabase(Database):
         if keyspace.keeps_expired:
             return value
         if keyspace.expires_on_access and not keyspace.expiry_paused:
-            self.expire_fields(key, value)
+            while value.has_due_fields(keyspace.now_ms):
+                self._expire_fields(key, value)
             return value if len(value) else None
         if is_write:
             return value
         seen = value.without_due_fields(keyspace.now_ms)
         return seen if len(seen) else None
 
-    def expire_fields(self, key: bytes, value: TimedHash) -> None:
-        """Delete the expired fields of a hash, and the key if there are no others.
-
-        Counts them for INFO, publishes the event `hexpired`, and propagates an HDEL for each.
-        """
+    def _expire_fields(self, key: bytes, value: TimedHash) -> None:
+        """Delete a batch of expired fields, and the key if there are no others. Counts them for INFO."""
         keyspace = self.keyspace
         if keyspace.preserve is not None:
             keyspace.preserve(self, key, value)
-        for field in value.due_fields(keyspace.now_ms):
+        fields = value.due_fields(keyspace.now_ms, _BATCH)
+        for field in fields:
             value.delete(field)
-            keyspace.expired_fields += 1
-            if keyspace.propagate is not None:
-                keyspace.propagate(self.index, [b"HDEL", key, field])
-        self.notify(key, NOTIFY_HASH, b"hexpired")
+        keyspace.expired_fields += len(fields)
+        self._report_expired(key, value, fields)
         self.delete_if_empty(key, value)
 
+    def _report_expired(self, key: bytes, value: TimedHash, fields: list[bytes]) -> None:
+        """Propagate and publish that these fields were deleted from `value`."""
+        if (propagate := self.keyspace.propagate) is not None:
+            for field in fields:
+                propagate(self.index, [b"HDEL", key, field])
+        self.notify(key, NOTIFY_HASH, b"hexpired")
+
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
-        """Expire the fields that are due in all hashes. Calls `after_each` after each hash.
+        """Expire the fields that are due in all hashes. Calls `after_each` after each batch.
 
         Returns False if `has_time` did so before all were expired.
         """
@@ -124,9 +142,8 @@ class TimedDatabase(Database):
             if value.__class__ is not TimedHash:
                 continue
             assert isinstance(value, TimedHash)
-            next_ms = value.next_ms()
-            if next_ms is not None and next_ms < now_ms:
-                self.expire_fields(key, value)
+            if value.has_due_fields(now_ms):
+                self._expire_fields(key, value)
                 after_each()
             if len(value):
                 self.follow(key, value)
@@ -149,3 +166,19 @@ class TimedDatabase(Database):
         assert isinstance(other, TimedDatabase)
         self.field_deadlines, other.field_deadlines = other.field_deadlines, self.field_deadlines
         self.due_ms, other.due_ms = other.due_ms, self.due_ms
+
+
+class ValkeyTimedDatabase(TimedDatabase):
+    """A database that expires fields of hashes with the encoding, events and propagation of Valkey."""
+
+    __slots__ = ()
+
+    def _start_expiring(self, value: TimedHash) -> None:
+        value.start_expiring_as_valkey()
+
+    def _report_expired(self, key: bytes, value: TimedHash, fields: list[bytes]) -> None:
+        if (propagate := self.keyspace.propagate) is not None:
+            propagate(self.index, [b"HDEL", key, *fields])
+            if not len(value):
+                propagate(self.index, [deletion(lazily=self.keyspace.lazy_free.expire), key])
+        self.notify(key, NOTIFY_EXPIRED, b"hexpired")

@@ -126,6 +126,14 @@ class Keyspace:
         self.propagate: Callable[[int, list[bytes]], None] | None = None
         self.databases = [database_class(self, index) for index in range(databases)]
 
+    @property
+    def drops_fields_before_ms(self) -> int:
+        """Fields of hashes that have expired at this time are dropped when they are loaded; 0 keeps all.
+
+        A server that expires fields keeps them, so that its replicas get an HDEL when it deletes them.
+        """
+        return 0 if self.databases[0].expires_fields else self.now_ms
+
     def note_use(self, field: int) -> int:
         """Count one more access in `field`, which says how often a value is used. Returns the new field."""
         return self.frequency.used(field, self.lru_clock)

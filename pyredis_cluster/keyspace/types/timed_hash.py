@@ -56,9 +56,10 @@ class TimedHash(Hash):
 
     Fields without a time never expire. `is_live` tells whether this server expires the others, or only keeps
     their times. In a listpack, the fields with a time come first, in the order in which they expire.
+    `is_of_valkey` tells whether the server emulates Valkey, where such a hash is never a listpack.
     """
 
-    __slots__ = ("_deadlines", "_unexpired", "_whole_index", "is_live", "times")
+    __slots__ = ("_deadlines", "_unexpired", "_whole_index", "is_live", "is_of_valkey", "times")
 
     has_field_times = True
 
@@ -67,6 +68,7 @@ class TimedHash(Hash):
         self.times: dict[bytes, int] = {}
         self.fields = _Fields({}, self.times)
         self.is_live = False
+        self.is_of_valkey = False
         # A heap of (time, field). It contains all of `times`, and outdated entries.
         self._deadlines: list[tuple[int, bytes]] = []
         # The result of `without_due_fields`, until this hash changes.
@@ -99,6 +101,11 @@ class TimedHash(Hash):
         heapify(made._deadlines)
         return made
 
+    @property
+    def has_redis_form(self) -> bool:
+        """Whether RDB data and digests of this hash are those of Redis 7.4, and not those of Valkey."""
+        return self.is_live and not self.is_of_valkey
+
     def encoding(self) -> bytes:
         """The name of the encoding: `listpackex` or `hashtable`."""
         return b"hashtable" if self.is_table else b"listpackex"
@@ -116,6 +123,10 @@ class TimedHash(Hash):
             self._index = None
             never = 1 << 63
             self._reorder(sorted(self.fields, key=lambda field: self.times.get(field, never)))
+
+    def start_expiring_as_valkey(self) -> None:
+        """Let this server expire the fields from now on. The hash becomes a table. O(1)."""
+        self.is_live = self.is_of_valkey = self.is_table = True
 
     def set_time(self, field: bytes, when_ms: int) -> None:
         """Let an existing field expire at `when_ms`. O(n) for a listpack, else amortised O(log n)."""
@@ -160,14 +171,18 @@ class TimedHash(Hash):
             heappop(deadlines)
         return deadlines[0][0] if deadlines else None
 
-    def due_fields(self, now_ms: int) -> list[bytes]:
-        """The fields that have expired at `now_ms`, the earliest first. O(d log n) for d fields.
+    def has_due_fields(self, now_ms: int) -> bool:
+        """Whether any field has expired at `now_ms`. Amortised O(log n)."""
+        return (when_ms := self.next_ms()) is not None and when_ms < now_ms
+
+    def due_fields(self, now_ms: int, limit: int | None = None) -> list[bytes]:
+        """At most `limit` fields that have expired at `now_ms`, the earliest first. O(log n) for each.
 
         The caller must remove them, since they are not returned again.
         """
         self._unexpired = None
         due: list[bytes] = []
-        while (when_ms := self.next_ms()) is not None and when_ms < now_ms:
+        while len(due) != limit and self.has_due_fields(now_ms):
             field = heappop(self._deadlines)[1]
             # Remove the time, so that another entry for the field counts as outdated.
             del self.times[field]
@@ -209,8 +224,7 @@ class TimedHash(Hash):
             raise WRONG_TYPE
         if is_write:
             self._unexpired = None
-        now_ms = db.keyspace.now_ms
-        if not self.is_live or (next_ms := self.next_ms()) is None or next_ms >= now_ms:
+        if not self.is_live or not self.has_due_fields(db.keyspace.now_ms):
             return cast("V", self)
         timed = cast("TimedDatabase", db)
         return cast("V | None", timed.without_due_fields(key, self, is_write=is_write))
@@ -235,6 +249,7 @@ class TimedHash(Hash):
         made.fields = _Fields(self.fields, made.times)
         made.is_table = self.is_table
         made.is_live = self.is_live
+        made.is_of_valkey = self.is_of_valkey
         made._deadlines = self._deadlines.copy()
         return made
 

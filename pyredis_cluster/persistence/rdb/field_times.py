@@ -7,8 +7,8 @@
 
 Expired fields are dropped. If others have times, the hash is a `TimedHash`.
 
-A server that expires fields writes HASH_METADATA or HASH_LISTPACK_EX, the forms of Redis 7.4. Any other
-server only keeps the times that it has read, and writes HASH_2, the form of Valkey.
+A server that emulates Redis 7.4 or later writes HASH_METADATA or HASH_LISTPACK_EX. Any other server writes
+HASH_2, the form of Valkey, also if it only keeps the times that it has read.
 
 Sources: rdb.c of Valkey 9 for HASH_2, librdb's description of RDB 12 for the others.
 """
@@ -46,7 +46,7 @@ def encode_hash_with_times(value: Hash, compress: bool) -> tuple[int, Iterable[b
     next_ms = timed.next_ms()
     if next_ms is None:
         return None
-    if not timed.is_live:
+    if not timed.has_redis_form:
         return opcodes.TYPE_HASH_2, _triples(timed, compress)
     if timed.is_table:
         return opcodes.TYPE_HASH_METADATA, _metadata(timed, next_ms, compress)

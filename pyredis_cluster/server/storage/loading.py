@@ -306,7 +306,7 @@ class Loading:
             sink,
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
-            now_ms=0 if is_replica else keyspace.now_ms,
+            now_ms=0 if is_replica else keyspace.drops_fields_before_ms,
         )
         self.keys_loaded = self.keys_expired = 0
         self.replication_note = None

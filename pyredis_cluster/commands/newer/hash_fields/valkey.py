@@ -1,0 +1,228 @@
+"""The commands for hash fields as Valkey 9 runs them.
+
+Unlike Redis, Valkey checks most arguments before the key, rounds to the nearest second, and publishes
+`hexpired` for fields that get a time in the past.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from pyredis_cluster.commands.expire_options import EX, GETEX_OPTIONS, KEEPTTL, NX, SET_OPTIONS, TIMES, XX
+from pyredis_cluster.commands.expiry import parse_conditions
+from pyredis_cluster.commands.newer.hash_fields import expiry
+from pyredis_cluster.commands.newer.hash_fields.arguments import FIELDS_SYNTAX, PAIRS_SYNTAX, unix_ms
+from pyredis_cluster.commands.newer.hash_fields.changes import (
+    DELETED,
+    DONE,
+    NO_FIELD,
+    fields_with,
+    get_and_set_times,
+    may_set,
+    remove_times,
+    set_times,
+    set_values,
+    shown_times,
+)
+from pyredis_cluster.commands.newer.hash_fields.values import report_times, take_fields
+from pyredis_cluster.commands.newer.write_options import FNX, FXX, TIME_SYNTAX, Known, Options, has_passed
+from pyredis_cluster.config.events import NOTIFY_HASH
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.command import Handler
+from pyredis_cluster.execution.keyspec import ACCESS, INSERT, RW, UPDATE, KeyRange
+from pyredis_cluster.keyspace.types.hash import Hash
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, invalid_expire_time
+from pyredis_cluster.protocol.numbers import INT64_MAX, integer
+from pyredis_cluster.protocol.reply import Reply
+
+hashes: Final = Additions("hash")
+
+_FIRST: Final = "valkey-9.0.0"
+_COMPLEXITY: Final = f"{expiry.COMPLEXITY}."
+_HSETEX_SYNTAX: Final = f"fields-condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] {PAIRS_SYNTAX}"
+_HSETEX_OPTIONS: Final = {
+    b"fnx": (FNX, FXX),
+    b"fxx": (FXX, FNX),
+    **{name: option for name, option in SET_OPTIONS.items() if option[0] & (TIMES | KEEPTTL)},
+}
+_KEY_CONDITIONS: Final = {b"nx": (NX, XX), b"xx": (XX, NX)}
+
+_WRONG_COUNT = CommandError("ERR numfields should be greater than 0 and match the provided number of fields")
+
+
+def hexpire(command: str, unit: int, call: Call, argv: list[bytes]) -> Reply:
+    """HEXPIRE with a time in `unit`. Like EXPIRE, it accepts XX together with GT or LT."""
+    at = _find_keyword(argv, 3)
+    conditions = parse_conditions(argv[3:at])
+    fields = _counted_words(argv, at)
+    when_ms = _parse_time(call, argv[2], unit, command)
+    key = argv[1]
+    value = call.db.write(key, Hash)
+    if value is None:
+        return [NO_FIELD] * len(fields)
+    replies = set_times(call, key, value, fields, when_ms, conditions)
+    if changes := replies.count(DONE):
+        call.db.changed(key, NOTIFY_HASH, b"hexpire", changes)
+        call.propagate(b"HPEXPIREAT", key, b"%d" % when_ms, *argv[3:])
+    elif deleted := fields_with(DELETED, fields, replies):
+        _report_expired(call, key, value, deleted)
+    return replies
+
+
+def httl(unit: int, call: Call, argv: list[bytes]) -> Reply:
+    """HTTL with times in `unit`."""
+    fields = _counted_words(argv, 2, wrong_count=SYNTAX_ERROR)
+    return shown_times(call.db.read(argv[1], Hash), fields, expiry.in_unit(call, unit, rounding_ms=500))
+
+
+@hashes.since(_FIRST, "HPERSIST", complexity=_COMPLEXITY)
+def hpersist(call: Call, argv: list[bytes]) -> Reply:
+    """HPERSIST, which counts a change for each field."""
+    fields = _counted_words(argv, 2)
+    replies = remove_times(call.db.write(argv[1], Hash), fields)
+    if changes := replies.count(DONE):
+        call.db.changed(argv[1], NOTIFY_HASH, b"hpersist", changes)
+    return replies
+
+
+@hashes.since(
+    "valkey-9.1.0", "HGETDEL", complexity="O(N) where N is the number of fields to be retrieved and deleted."
+)
+def hgetdel(call: Call, argv: list[bytes]) -> Reply:
+    """HGETDEL, which is propagated as it came."""
+    fields = _counted_words(argv, 2)
+    return take_fields(call, argv[1], call.db.write(argv[1], Hash), fields)
+
+
+@hashes.since(_FIRST, "HGETEX", keys=(KeyRange(1, flags=RW | ACCESS),), complexity=_COMPLEXITY)
+def hgetex(call: Call, argv: list[bytes]) -> Reply:
+    """HGETEX, which counts a hit or a miss."""
+    options, fields = _parse(argv, GETEX_OPTIONS, width=1)
+    key = argv[1]
+    value = None if call.db.look(key) is None else call.db.write(key, Hash)
+    when_ms = _time_in(call, options, "hgetex")
+    if value is None:
+        return [None] * len(fields)
+    if not options.flags:
+        return list(map(value.fields.get, fields))
+    found, replies = get_and_set_times(call, key, value, fields, when_ms)
+    if changed := fields_with(DONE, fields, replies):
+        report_times(call, key, changed, when_ms, len(changed))
+    elif deleted := fields_with(DELETED, fields, replies):
+        _report_expired(call, key, value, deleted)
+    return found
+
+
+def hsetex(known: Known, call: Call, argv: list[bytes]) -> Reply:
+    """HSETEX with the options `known`. NX and XX ask that the key is missing or exists."""
+    options, pairs = _parse(argv, known, width=2)
+    key, fields, flags = argv[1], pairs[::2], options.flags
+    db = call.db
+    value = db.write(key, Hash)
+    if flags & (XX if value is None else NX):
+        return 0
+    when_ms = _time_in(call, options, "hsetex")
+    if not may_set(value, fields, flags):
+        return 0
+    if value is None:
+        value = Hash()
+        db.add(key, value)
+    if when_ms is not None and has_passed(call, when_ms):
+        deleted = [field for field in fields if value.delete(field)]
+        call.keyspace.expired_fields += len(fields)
+        db.notify(key, NOTIFY_HASH, b"hset")
+        db.notify(key, NOTIFY_HASH, b"hexpire")
+        _report_expired(call, key, value, deleted)
+        return 1
+    set_values(call, value, pairs, keep_times=bool(flags & KEEPTTL))
+    db.changed(key, NOTIFY_HASH, b"hset", len(fields))
+    if when_ms is not None:
+        set_times(call, key, value, fields, when_ms)
+        db.notify(key, NOTIFY_HASH, b"hexpire")
+    call.propagate(*options.rewritten(when_ms, without=NX | XX | FNX | FXX))
+    return 1
+
+
+def _report_expired(call: Call, key: bytes, value: Hash, fields: list[bytes]) -> None:
+    if fields:
+        call.propagate(b"HDEL", key, *fields)
+    call.db.changed(key, NOTIFY_HASH, b"hexpired", len(fields))
+    call.db.delete_if_empty(key, value)
+
+
+def _parse(argv: list[bytes], known: Known, *, width: int) -> tuple[Options, list[bytes]]:
+    """The options of HGETEX or HSETEX, and the words of the fields, `width` for each."""
+    # Valkey takes a key with the name `fields` for the keyword, so its replicas cannot run such a request.
+    at = _find_keyword(argv, 1)
+    return Options.parse(argv, known, 2, max(at, 2)), _counted_words(argv, at, width)
+
+
+def _find_keyword(argv: list[bytes], start: int) -> int:
+    """The index of the first FIELDS from `start` on."""
+    for at in range(start, len(argv) - 1):
+        if argv[at].lower() == b"fields":
+            return at
+    raise _WRONG_COUNT
+
+
+def _counted_words(
+    argv: list[bytes], at: int, width: int = 1, wrong_count: CommandError = _WRONG_COUNT
+) -> list[bytes]:
+    """The words after `FIELDS numfields` at index `at`. There must be `width` for each field."""
+    words = argv[at + 2 :]
+    if integer(argv[at + 1]) * width != len(words) or not words:
+        raise wrong_count
+    return words
+
+
+def _time_in(call: Call, options: Options, command: str) -> int | None:
+    flags = options.flags
+    return _parse_time(call, options.argument(TIMES), flags, command) if flags & TIMES else None
+
+
+def _parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
+    amount = integer(text)
+    when_ms = unix_ms(call, amount, unit)
+    if amount < 0 or when_ms > INT64_MAX:
+        raise invalid_expire_time(command)
+    return when_ms
+
+
+def _with_checked_keyword(handler: Handler) -> Handler:
+    """Wrap a command that has FIELDS after its key. Valkey 9.0 accepts any word there."""
+
+    def run(call: Call, argv: list[bytes]) -> Reply:
+        if argv[2].lower() != b"fields":
+            raise SYNTAX_ERROR
+        return handler(call, argv)
+
+    return run
+
+
+def _declare(unit: int, time: str, setter: str, getter: str) -> None:
+    # COMMAND DOCS gives the condition a version, except in HEXPIRE.
+    since = "" if unit == EX else f"@{_FIRST}"
+    syntax = f"key {time}:integer [NX | XX | GT | LT]{since} {FIELDS_SYNTAX}"
+    hashes.since(_FIRST, setter, syntax=syntax, complexity=_COMPLEXITY)(
+        partial(hexpire, setter.lower(), unit)
+    )
+    hashes.since(_FIRST, getter, complexity=_COMPLEXITY)(partial(httl, unit))
+    hashes.since("valkey-9.1.0", getter, wrap=_with_checked_keyword)
+
+
+for _row in expiry.UNITS:
+    _declare(*_row)
+hashes.since(
+    _FIRST,
+    "HSETEX",
+    keys=(KeyRange(1, flags=RW | INSERT),),
+    syntax=f"key {_HSETEX_SYNTAX}",
+    complexity=_COMPLEXITY,
+)(partial(hsetex, _HSETEX_OPTIONS))
+hashes.since("valkey-9.1.0", "HSETEX", syntax=f"key key-condition=[NX | XX] {_HSETEX_SYNTAX}")(
+    partial(hsetex, _HSETEX_OPTIONS | _KEY_CONDITIONS)
+)
+hashes.since("valkey-9.1.0", "HGETEX", keys=(KeyRange(1, flags=RW | ACCESS | UPDATE),))
+hashes.since("valkey-9.1.0", "HPERSIST", "HGETDEL", wrap=_with_checked_keyword)
