@@ -35,7 +35,7 @@ def propagate_claim(
 def propagate_last_id(call: Call, key: bytes, name: bytes, group: StreamGroup) -> None:
     """Propagate an XGROUP SETID, which tells replicas how far the group `name` has read.
 
-    Not needed after `propagate_claim`, because that tells them, too.
+    `propagate_claim` also tells them the last id, but not the number of entries read.
     """
     entries_read = -1 if group.entries_read is None else group.entries_read
     last_id = id_text(group.last_id)

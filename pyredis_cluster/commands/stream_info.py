@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import islice
 
 from pyredis_cluster.commands.stream_groups import no_group_of_key
@@ -16,6 +17,9 @@ from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
 from pyredis_cluster.protocol.errors import NO_SUCH_KEY, subcommand_syntax
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import Raw, Reply
+
+Lag = Callable[[Stream, StreamGroup], int | None]
+"""Computes how many entries a group has yet to read. Versions differ in this."""
 
 _KEY = KeyRange(2, flags=RO | ACCESS)
 _DEFAULT_COUNT = 10
@@ -58,7 +62,7 @@ def _stream(call: Call, key: bytes) -> Stream:
         ("7.2.0", "Added the `active-time` field, and changed the meaning of `seen-time`."),
     ),
 )
-def xinfo_stream(call: Call, argv: list[bytes]) -> Reply:
+def xinfo_stream(call: Call, argv: list[bytes], lag: Lag = Stream.lag) -> Reply:
     """XINFO STREAM key [FULL [COUNT count]]
 
     A map that describes the stream. With FULL, it contains the first `count` entries (10 by default, 0 for
@@ -86,7 +90,9 @@ def xinfo_stream(call: Call, argv: list[bytes]) -> Reply:
     }
     if options:
         facts["entries"] = Raw(stream.reply(stream.spans(count=count)))
-        facts["groups"] = [_full_group(stream, name, group, count) for name, group in stream.sorted_groups()]
+        facts["groups"] = [
+            _full_group(name, group, lag(stream, group), count) for name, group in stream.sorted_groups()
+        ]
     else:
         facts["groups"] = len(stream.groups)
         facts["first-entry"] = _entry(stream, stream.first_id)
@@ -107,13 +113,13 @@ def _entry(stream: Stream, entry_id: StreamId) -> Reply:
     return None if wire is None else Raw(wire)
 
 
-def _full_group(stream: Stream, name: bytes, group: StreamGroup, count: int) -> Reply:
+def _full_group(name: bytes, group: StreamGroup, lag: int | None, count: int) -> Reply:
     most = count or None
     return {
         "name": name,
         "last-delivered-id": id_text(group.last_id),
         "entries-read": group.entries_read,
-        "lag": stream.lag(group),
+        "lag": lag,
         "pel-count": len(group.pending),
         "pending": [
             [id_text(entry_id), entry.consumer.name, entry.delivery_time_ms, entry.delivery_count]
@@ -146,7 +152,7 @@ def _full_consumer(group: StreamGroup, consumer: StreamConsumer, most: int | Non
     summary="Lists the consumer groups of a stream.",
     history=(("7.0.0", "Added the `entries-read` and `lag` fields"),),
 )
-def xinfo_groups(call: Call, argv: list[bytes]) -> Reply:
+def xinfo_groups(call: Call, argv: list[bytes], lag: Lag = Stream.lag) -> Reply:
     """XINFO GROUPS key
 
     An array with a map for each consumer group. Raises an error if there is no stream.
@@ -159,7 +165,7 @@ def xinfo_groups(call: Call, argv: list[bytes]) -> Reply:
             "pending": len(group.pending),
             "last-delivered-id": id_text(group.last_id),
             "entries-read": group.entries_read,
-            "lag": stream.lag(group),
+            "lag": lag(stream, group),
         }
         for name, group in stream.sorted_groups()
     ]

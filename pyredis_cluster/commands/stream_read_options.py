@@ -9,12 +9,8 @@ from pyredis_cluster.execution.timeouts import parse_milliseconds
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer
 
-_GROUP_IN_XREAD = CommandError(
-    "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
-)
-_NOACK_IN_XREAD = CommandError(
-    "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
-)
+_BAD_IDLE_TIME = CommandError("ERR min-idle-time is not an integer or out of range")
+_NEGATIVE_IDLE_TIME = CommandError("ERR min-idle-time must be a positive integer")
 _NO_GROUP_OPTION = CommandError("ERR Missing GROUP option for XREADGROUP")
 
 _LATEST_MS = 1 << 50
@@ -41,25 +37,28 @@ class ReadOptions:
     timeout_ms: int | None = None
     is_acknowledged: bool = False
     """Whether entries count as acknowledged when they are delivered (NOACK)."""
+    min_idle_ms: int | None = None
+    """The argument of CLAIM, if it is given."""
 
 
-def read_options(argv: list[bytes], *, is_group: bool, is_script: bool) -> ReadOptions:
+def read_options(argv: list[bytes], *, is_group: bool, is_script: bool, has_claim: bool) -> ReadOptions:
     """Parse a request of XREAD, or of XREADGROUP if `is_group` is set. The ids stay unparsed.
 
-    Raises an error for invalid arguments, and for BLOCK if a script sends the request.
+    Raises an error for invalid arguments, and for BLOCK if a script sends the request. `has_claim` says
+    whether the option CLAIM exists.
     """
     if argv[-1] == b">":
         # The parsed options are cached, because consumers send the same request again and again.
-        return _remembered(tuple(argv), is_group, is_script)
-    return _parse(argv, is_group=is_group, is_script=is_script)
+        return _remembered(tuple(argv), is_group, is_script, has_claim)
+    return _parse(argv, is_group=is_group, is_script=is_script, has_claim=has_claim)
 
 
 @lru_cache(_REMEMBERED)
-def _remembered(argv: tuple[bytes, ...], is_group: bool, is_script: bool) -> ReadOptions:
-    return _parse(list(argv), is_group=is_group, is_script=is_script)
+def _remembered(argv: tuple[bytes, ...], is_group: bool, is_script: bool, has_claim: bool) -> ReadOptions:
+    return _parse(list(argv), is_group=is_group, is_script=is_script, has_claim=has_claim)
 
 
-def _parse(argv: list[bytes], *, is_group: bool, is_script: bool) -> ReadOptions:
+def _parse(argv: list[bytes], *, is_group: bool, is_script: bool, has_claim: bool) -> ReadOptions:
     options = ReadOptions([], [])
     has_group = False
     last = len(argv) - 1
@@ -90,15 +89,18 @@ def _parse(argv: list[bytes], *, is_group: bool, is_script: bool) -> ReadOptions
             at += 2
         elif option == b"group" and at + 1 < last:
             if not is_group:
-                raise _GROUP_IN_XREAD
+                raise _not_in_xread("GROUP")
             options.group, options.consumer = argv[at + 1], argv[at + 2]
             has_group = True
             at += 3
         elif option == b"noack":
             if not is_group:
-                raise _NOACK_IN_XREAD
+                raise _not_in_xread("NOACK")
             options.is_acknowledged = True
             at += 1
+        elif option == b"claim" and at < last and has_claim:
+            options.min_idle_ms = _min_idle_ms(argv[at + 1], is_group=is_group)
+            at += 2
         else:
             raise SYNTAX_ERROR
     if not options.keys:
@@ -106,3 +108,16 @@ def _parse(argv: list[bytes], *, is_group: bool, is_script: bool) -> ReadOptions
     if is_group and not has_group:
         raise _NO_GROUP_OPTION
     return options
+
+
+def _min_idle_ms(text: bytes, *, is_group: bool) -> int:
+    if not is_group:
+        raise _not_in_xread("CLAIM")
+    min_idle_ms = integer(text, _BAD_IDLE_TIME)
+    if min_idle_ms < 0:
+        raise _NEGATIVE_IDLE_TIME
+    return min_idle_ms
+
+
+def _not_in_xread(option: str) -> CommandError:
+    return CommandError(f"ERR The {option} option is only supported by XREADGROUP. You called XREAD instead.")

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from functools import partial
 
 from pyredis_cluster.commands.stream_effects import propagate_claim, propagate_last_id
@@ -30,7 +31,30 @@ _NEW_IN_XREAD = CommandError(
 
 _KEYS = KeyWord(1, word="STREAMS", last=-1, limit=2, flags=RO | ACCESS)
 _KEYS_AFTER_GROUP = replace(_KEYS, begin=4)
-_SYNTAX = "[COUNT count] [BLOCK milliseconds:integer] {}(STREAMS key ... id:string ...)"
+READ_SYNTAX = "[COUNT count] [BLOCK milliseconds:integer] {}(STREAMS key ... id:string ...)"
+
+
+@dataclass(frozen=True, slots=True)
+class ReadRules:
+    """How XREAD and XREADGROUP differ between versions. The defaults are those of Redis 7.2."""
+
+    scripts_may_block: bool = False
+    """Whether BLOCK has no effect in a script, instead of being an error."""
+    has_claim: bool = False
+    """Whether the option CLAIM exists."""
+    history_is_change: bool = True
+    """Whether reading pending entries counts as a change of the data."""
+    propagates_counter: bool = False
+    """Whether replicas are told how many entries a group has read, even without NOACK."""
+    claims_advance: bool = True
+    """Whether the XCLAIM that is propagated for a new entry also advances the group's last id."""
+    count_as_read: Callable[[Stream, StreamGroup, list[StreamId]], None] = Stream.count_as_read
+
+
+_RULES = ReadRules()
+
+ReadNew = Callable[[Call, ReadRules, ReadOptions, bytes, Stream, StreamGroup, StreamConsumer], bytes | None]
+"""Serves the id `>` for one key. Returns the encoded entries, or None if there are none."""
 
 
 def _key_positions(argv: list[bytes]) -> list[int]:
@@ -44,18 +68,19 @@ def _key_positions(argv: list[bytes]) -> list[int]:
     flags=READONLY | BLOCKING,
     keys=_KEYS,
     since="5.0.0",
-    syntax=_SYNTAX.format(""),
+    syntax=READ_SYNTAX.format(""),
     summary="Returns the entries of streams that come after given ids; waits for some.",
     complexity="",
 )
-def xread(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
+def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
     """XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]
 
     A map from keys to arrays of the entries after the given ids. If there are none, a null array; with BLOCK,
     the client first waits that long for new entries. The id `$` stands for the last entry at the time of the
-    request. In a script, BLOCK is an error, or has no effect if `scripts_may_block` is set.
+    request.
     """
-    options = read_options(argv, is_group=False, is_script=call.session.is_script and not scripts_may_block)
+    is_script = call.session.is_script and not rules.scripts_may_block
+    options = read_options(argv, is_group=False, is_script=is_script, has_claim=rules.has_claim)
     read = call.db.read
     ids: list[StreamId] = []
     for key, text in zip(options.keys, options.ids, strict=True):
@@ -102,7 +127,7 @@ def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
     keys=_KEYS_AFTER_GROUP,
     get_keys=_key_positions,
     since="5.0.0",
-    syntax="(group-block=GROUP group:string consumer:string) " + _SYNTAX.format("[NOACK] "),
+    syntax="(group-block=GROUP group:string consumer:string) " + READ_SYNTAX.format("[NOACK] "),
     summary=(
         "Returns entries of streams to a consumer of a group: new ones, or those that it has not "
         "acknowledged; waits for some."
@@ -114,7 +139,9 @@ def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
         "the stream getting new data."
     ),
 )
-def xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) -> Reply:
+def xreadgroup(
+    call: Call, argv: list[bytes], rules: ReadRules = _RULES, read: ReadNew | None = None
+) -> Reply:
     """XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
     STREAMS key [key ...] id [id ...]
 
@@ -123,7 +150,8 @@ def xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) -
     other id requests the entries after it that are pending for this consumer. Raises an error if a key or its
     group does not exist, or is deleted while the client waits.
     """
-    options = read_options(argv, is_group=True, is_script=call.session.is_script and not scripts_may_block)
+    is_script = call.session.is_script and not rules.scripts_may_block
+    options = read_options(argv, is_group=True, is_script=is_script, has_claim=rules.has_claim)
     keyspace = call.keyspace
     sources = list(map(partial(_source, call, options.group), options.keys, options.ids))
     found: list[tuple[bytes, bytes]] = []
@@ -137,16 +165,11 @@ def xreadgroup(call: Call, argv: list[bytes], scripts_may_block: bool = False) -
                 call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
         consumer.seen_ms = keyspace.now_ms
         if after is not None:
-            entries = _pending(call, stream, group, consumer, after, options.count)
-        elif group.last_id < stream.last_id:
-            ids, entries = stream.read_after(group.last_id, options.count)
-            if not ids:
-                continue
-            _deliver(call, options, key, stream, group, consumer, ids)
-        else:
-            continue
-        keyspace.dirty += 1
-        found.append((key, entries))
+            found.append((key, _pending(call, stream, group, consumer, after, options.count)))
+            keyspace.dirty += rules.history_is_change
+        elif entries := (read or read_new)(call, rules, options, key, stream, group, consumer):
+            found.append((key, entries))
+            keyspace.dirty += 1
     if keyspace.propagate is not None:
         # Replicas don't get the XREADGROUP itself: other commands that make the same changes were sent above.
         call.propagate_nothing()
@@ -212,27 +235,36 @@ def _pending(
     return b"*%d\r\n%b" % (len(found), b"".join(found))
 
 
-def _deliver(
+def read_new(
     call: Call,
+    rules: ReadRules,
     options: ReadOptions,
     key: bytes,
     stream: Stream,
     group: StreamGroup,
     consumer: StreamConsumer,
-    ids: list[StreamId],
-) -> None:
-    """Make the entries `ids` pending for `consumer`, or with NOACK only mark them as read by the group.
+) -> bytes | None:
+    """Deliver entries that the group has not read. Returns them encoded, or None if there are none.
 
-    Replicas are told to do the same.
+    They become pending for `consumer`, except with NOACK. Replicas are told to do the same.
     """
-    stream.count_as_read(group, ids)
+    before = group.last_id
+    if before >= stream.last_id:
+        return None
+    ids, entries = stream.read_after(before, options.count)
+    if not ids:
+        return None
+    rules.count_as_read(stream, group, ids)
     group.last_id = ids[-1]
     if options.is_acknowledged:
         propagate_last_id(call, key, options.group, group)
-        return
+        return entries
     now_ms = consumer.active_ms = call.keyspace.now_ms
     group.deliver(ids, consumer, now_ms)
     if call.keyspace.propagate is not None:
         for entry_id in ids:
-            entry = consumer.pending[entry_id]
-            propagate_claim(call, key, options.group, entry_id, id_text(entry_id), entry)
+            last_id = entry_id if rules.claims_advance else before
+            propagate_claim(call, key, options.group, last_id, id_text(entry_id), consumer.pending[entry_id])
+        if rules.propagates_counter:
+            propagate_last_id(call, key, options.group, group)
+    return entries

@@ -95,15 +95,16 @@ class TrimOptions:
 
         The removed entries are not counted as changes of the key; the caller can do that.
         """
-        limit = self._limit or 0
-        if self.min_id is not None:
-            removed = stream.trim_before(self.min_id, limit, whole_nodes=self.is_approximate)
-        else:
-            assert self.length is not None
-            removed = stream.trim_to_length(self.length, limit, whole_nodes=self.is_approximate)
+        removed = self._remove(stream, self._limit or 0)
         if removed:
             call.db.notify(key, NOTIFY_STREAM, b"xtrim")
         return removed
+
+    def _remove(self, stream: Stream, limit: int) -> int:
+        if self.min_id is not None:
+            return stream.trim_before(self.min_id, limit, whole_nodes=self.is_approximate)
+        assert self.length is not None
+        return stream.trim_to_length(self.length, limit, whole_nodes=self.is_approximate)
 
     def make_exact(self, argv: list[bytes], stream: Stream) -> None:
         """Change the XADD or XTRIM in `argv`, so that replicas remove exactly the entries removed here.

@@ -17,6 +17,11 @@ from pyredis_cluster.protocol.reply import NULL_ARRAY, OK, Raw, Reply
 
 streams = Group("stream", Category.STREAM)
 
+NewEntry = tuple[list[bytes], StreamId | None, bool, bool]
+"""What XADD requests: fields and values, the id (None for `*`), whether the server chooses the sequence
+number, and whether a missing stream is created.
+"""
+
 _ZERO_ID = CommandError("ERR The ID specified in XADD must be greater than 0-0")
 _NO_ID_LEFT = CommandError("ERR The stream has exhausted the last possible ID, unable to add more items")
 _ID_TOO_SMALL = CommandError(
@@ -35,7 +40,7 @@ _ADDED_BELOW_LENGTH = CommandError(
 _KEY_OF_XADD = KeyRange(
     1, flags=RW | UPDATE, notes="UPDATE instead of INSERT because of the optional trimming feature"
 )
-_TRIMMING = "strategy=<MAXLEN | MINID@6.2.0> operator=[= | ~] threshold:string [LIMIT count]@6.2.0"
+TRIMMING = "strategy=<MAXLEN | MINID@6.2.0> operator=[= | ~] threshold:string [LIMIT count]@6.2.0"
 
 
 @streams.command(
@@ -45,7 +50,7 @@ _TRIMMING = "strategy=<MAXLEN | MINID@6.2.0> operator=[= | ~] threshold:string [
     keys=_KEY_OF_XADD,
     since="5.0.0",
     tips=("nondeterministic_output",),
-    syntax=f"key [NOMKSTREAM@6.2.0] trim=[{_TRIMMING}] id-selector=<* | id> field value [field value ...]",
+    syntax=f"key [NOMKSTREAM@6.2.0] trim=[{TRIMMING}] id-selector=<* | id> field value [field value ...]",
     summary="Adds an entry at the end of a stream; a missing stream is made.",
     complexity=(
         "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted."
@@ -55,13 +60,14 @@ _TRIMMING = "strategy=<MAXLEN | MINID@6.2.0> operator=[= | ~] threshold:string [
         ("7.0.0", "Added support for the `<ms>-*` explicit ID form."),
     ),
 )
-def xadd(call: Call, argv: list[bytes]) -> Reply:
+def xadd(call: Call, argv: list[bytes], options_type: type[TrimOptions] = TrimOptions) -> Reply:
     """XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [...]
 
     The id of the new entry; nil with NOMKSTREAM if there is no stream.
     """
     if argv[2] != b"*":
-        return _add_with_options(call, argv)
+        trimming = options_type()
+        return add_entry(call, argv, trimming, parse_add(call, argv, trimming))
     if not len(argv) & 1:
         raise wrong_arity("xadd")
     key = argv[1]
@@ -119,11 +125,11 @@ def _add(call: Call, key: bytes, stream: Stream, entry_id: StreamId, item: list[
     return b"%d-%d" % entry_id
 
 
-def _add_with_options(call: Call, argv: list[bytes]) -> Reply:
+def parse_add(call: Call, argv: list[bytes], trimming: TrimOptions) -> NewEntry:
+    """Parse a request of XADD, and store its options in `trimming`. Raises CommandError."""
     given: StreamId | None = None
     is_partial = True
     makes_stream = True
-    trimming = TrimOptions()
     at = 2
     while at < len(argv) and argv[at] != b"*":
         following = trimming.take(argv, at)
@@ -140,6 +146,12 @@ def _add_with_options(call: Call, argv: list[bytes]) -> Reply:
         raise wrong_arity("xadd")
     if given == MIN_ID and not is_partial:
         raise _ZERO_ID
+    return item, given, is_partial, makes_stream
+
+
+def add_entry(call: Call, argv: list[bytes], trimming: TrimOptions, entry: NewEntry) -> Reply:
+    """Run a parsed request of XADD. Raises CommandError."""
+    item, given, is_partial, makes_stream = entry
     key = argv[1]
     stream = call.db.write(key, Stream)
     if stream is None:
@@ -151,7 +163,7 @@ def _add_with_options(call: Call, argv: list[bytes]) -> Reply:
         trimming.trim(call, key, stream)
     if call.keyspace.propagate is not None and (is_partial or trimming.is_approximate):
         exact = argv.copy()
-        exact[at] = text
+        exact[-len(item) - 1] = text
         if trimming.is_approximate:
             trimming.make_exact(exact, stream)
         call.propagate(*exact)
@@ -186,7 +198,7 @@ streams.before("7.0.0", "XADD", wrap=reworded("for 'xadd' command$", "for XADD")
     keys=KeyRange(1, flags=RW | DELETE),
     since="5.0.0",
     tips=("nondeterministic_output",),
-    syntax=f"key trim=<{_TRIMMING}>",
+    syntax=f"key trim=<{TRIMMING}>",
     summary="Removes the oldest entries of a stream.",
     complexity=(
         "O(N), with N being the number of evicted entries. Constant times are very small however, since "
@@ -195,13 +207,13 @@ streams.before("7.0.0", "XADD", wrap=reworded("for 'xadd' command$", "for XADD")
     ),
     history=(("6.2.0", "Added the `MINID` trimming strategy and the `LIMIT` option."),),
 )
-def xtrim(call: Call, argv: list[bytes]) -> Reply:
+def xtrim(call: Call, argv: list[bytes], options_type: type[TrimOptions] = TrimOptions) -> Reply:
     """XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]
 
     The number of entries removed. MAXLEN removes the oldest ones until `threshold` are left, MINID those with
     ids below `threshold`. With `~`, some of these entries may stay.
     """
-    trimming = TrimOptions()
+    trimming = options_type()
     at = 2
     while at < len(argv):
         following = trimming.take(argv, at)

@@ -47,7 +47,17 @@ class Blocked:
     With `needs_keys`, the request also runs again if one of its keys is removed or replaced.
     """
 
-    __slots__ = ("argv", "elapsed_ns", "entry", "kind", "needs_keys", "places", "timeout_reply", "timer")
+    __slots__ = (
+        "argv",
+        "elapsed_ns",
+        "entry",
+        "kind",
+        "needs_keys",
+        "places",
+        "retry_timer",
+        "timeout_reply",
+        "timer",
+    )
 
     def __init__(
         self,
@@ -65,6 +75,7 @@ class Blocked:
         self.kind = kind
         self.timeout_reply = timeout_reply
         self.timer: Timer | None = None
+        self.retry_timer: Timer | None = None
         self.elapsed_ns = 0
         """How long the request has run so far, without the time of waiting for keys.
 
@@ -161,6 +172,18 @@ class Blocking:
             self._ready[(database, key)] = None
             self._server.keyspace.unsettled = UNSETTLED
 
+    def retry_later(self, blocked: Blocked, delay_ms: int) -> None:
+        """Treat the keys of a waiting client as ready after a delay. This replaces an earlier delay."""
+        if blocked.retry_timer is not None:
+            blocked.retry_timer.cancel()
+        blocked.retry_timer = self._server.host.call_later(delay_ms, self._retry, blocked)
+
+    def _retry(self, blocked: Blocked) -> None:
+        for place in blocked.places:
+            self.signal(*place)
+        self._server.settle_alone()
+        self._server.flush_outboxes()
+
     def signal_if_replaced(self, db: Database, key: bytes) -> None:
         """If `key` was removed or overwritten, let clients that wait for it in XREADGROUP try again.
 
@@ -233,6 +256,8 @@ class Blocking:
             return
         if blocked.timer is not None:
             blocked.timer.cancel()
+        if blocked.retry_timer is not None:
+            blocked.retry_timer.cancel()
         for place in blocked.places:
             sessions = self.waiting.get(place)
             if sessions is not None:

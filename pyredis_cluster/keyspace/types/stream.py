@@ -357,6 +357,12 @@ class Stream(Value):
             self._find_first_id()
         return removed
 
+    def trim_entry(self, entry_id: StreamId) -> None:
+        """Remove one entry as trimming does: unlike `delete`, without a trace in `max_deleted_id`."""
+        max_deleted_id = self.max_deleted_id
+        self.delete(entry_id)
+        self.max_deleted_id = max_deleted_id
+
     def _find_first_id(self) -> None:
         self.first_id = next((node.id_at(places[0]) for node, places in self.spans(count=1)), MIN_ID)
 

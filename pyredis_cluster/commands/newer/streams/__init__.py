@@ -1,0 +1,1 @@
+"""What newer versions have added to streams."""

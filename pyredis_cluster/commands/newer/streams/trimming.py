@@ -1,0 +1,88 @@
+"""The options KEEPREF, DELREF and ACKED of XADD and XTRIM."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from pyredis_cluster.commands.newer.streams.references import (
+    POLICIES,
+    POLICY_SYNTAX,
+    Policy,
+    drop_references,
+    is_referenced,
+)
+from pyredis_cluster.commands.stream_trim import TrimOptions
+from pyredis_cluster.commands.streams import TRIMMING, xadd, xtrim
+from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.keyspace.types.stream import Stream
+from pyredis_cluster.keyspace.types.stream_id import StreamId
+
+streams = Additions("stream")
+
+XADD_SYNTAX: Final = (
+    f"key [NOMKSTREAM@6.2.0] {POLICY_SYNTAX} {{}} trim=[{TRIMMING}] id-selector=<* | id> "
+    "field value [field value ...]"
+)
+_HISTORY = "Added the `KEEPREF`, `DELREF` and `ACKED` options."
+
+
+class PolicyOptions(TrimOptions):
+    """The options for trimming, with a policy. With DELREF or ACKED, `~` only limits the work."""
+
+    _policy: Policy | None = None
+
+    def take(self, argv: list[bytes], at: int) -> int:
+        """Read the option at index `at`. Returns the index after it, or `at` if there is no option."""
+        word = argv[at].lower()
+        if self._policy is None and word in POLICIES:
+            self._policy = POLICIES[word]
+            return at + 1
+        return super().take(argv, at)
+
+    def _remove(self, stream: Stream, limit: int) -> int:
+        if self._policy in (None, Policy.KEEPREF):
+            return super()._remove(stream, limit)
+        return self._remove_singly(stream, limit)
+
+    def _remove_singly(self, stream: Stream, limit: int) -> int:
+        removed = 0
+        for node in stream.nodes.copy():
+            if limit and removed + node.live_count > limit:
+                break
+            is_last = not self._is_surplus(node.id_at(len(node) - 1), stream.length - node.live_count)
+            for entry_id in node.ids(node.live_places(0, len(node))):
+                if not self._is_surplus(entry_id, stream.length - 1):
+                    return removed
+                if self._policy is Policy.DELREF:
+                    drop_references(stream, entry_id)
+                elif is_referenced(stream, entry_id):
+                    continue
+                stream.trim_entry(entry_id)
+                removed += 1
+            if is_last:
+                break
+        return removed
+
+    def _is_surplus(self, entry_id: StreamId, remaining: int) -> bool:
+        """Whether the threshold allows removing entries up to `entry_id`, if `remaining` are then left."""
+        if self.min_id is not None:
+            return entry_id < self.min_id
+        assert self.length is not None
+        return remaining >= self.length
+
+
+class _FirstPolicyOptions(PolicyOptions):
+    """Redis 8.2.3 and 8.4.0 remove nothing if `~` comes with DELREF or ACKED."""
+
+    def _remove_singly(self, stream: Stream, limit: int) -> int:
+        return 0 if self.is_approximate else super()._remove_singly(stream, limit)
+
+
+streams.since("8.2.0", "XADD", history=_HISTORY, syntax=XADD_SYNTAX.format(""))(
+    partial(xadd, options_type=_FirstPolicyOptions)
+)
+streams.since("8.2.0", "XTRIM", history=_HISTORY, syntax=f"key trim=<{TRIMMING} {POLICY_SYNTAX}>")(
+    partial(xtrim, options_type=_FirstPolicyOptions)
+)
+streams.since("8.6.0", "XTRIM")(partial(xtrim, options_type=PolicyOptions))
