@@ -86,7 +86,7 @@ def scan(call: Call, argv: list[bytes]) -> Reply:
     cursor = scan_cursor(argv[1])
     count, matches, type_name = scan_options(argv[2:], takes_type=True)
     db = call.db
-    next_cursor, found = db.scan_index().scan(cursor, count)
+    next_cursor, found = db.scan(cursor, count)
     if matches is not None:
         found = list(filter(matches, found))
     expires = db.expires

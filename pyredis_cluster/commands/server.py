@@ -238,7 +238,7 @@ def _flush(call: Call, indexes: range | list[int], is_async: bool) -> None:
     for index in indexes:
         database = call.keyspace.databases[index]
         call.server.watches.touch_database(database)
-        removed += database.clear()
+        removed += database.clear_lazily() if is_async else database.clear()
         call.server.blocking.signal_database(index)
     call.server.flushed()
     call.keyspace.dirty += removed

@@ -15,9 +15,10 @@ from pyredis_cluster.config.events import (
     NOTIFY_TYPE_CHANGED,
     NOTIFY_UNTOUCHED,
 )
+from pyredis_cluster.keyspace.chores import MANY_KEYS, freeing, refilling
 from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.lazy_free import deletion
-from pyredis_cluster.keyspace.scan_index import ScanIndex
+from pyredis_cluster.keyspace.scan_index import ScanIndex, Walk
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
@@ -60,7 +61,10 @@ class Database:
         self.expires: dict[bytes, int] = {}
         """Maps each key that expires to its Unix time in milliseconds."""
         self.deadlines: list[tuple[int, bytes]] = []
-        """A heap of (Unix time in milliseconds, key). It contains all of `expires`, and outdated entries."""
+        """A heap of (Unix time in milliseconds, key).
+
+        It contains outdated entries, and all of `expires` unless it is being rebuilt in steps.
+        """
         self.slot_keys: list[dict[bytes, None] | None] | None = None
         """In cluster mode, the keys of each slot; None for an empty slot."""
         self.sizes: dict[bytes, int] = {}
@@ -68,7 +72,7 @@ class Database:
         """For `MemoryLedger`: the size of each key, and each container's length when it was last measured."""
         self.unsaved: dict[bytes, Value | None] | None = None
         """During a snapshot: keys with the values that are still to be written; see `Snapshot`."""
-        self._scan_index: ScanIndex | None = None
+        self._scan_index: ScanIndex | Walk | None = None
         if keyspace.slotted:
             self.slot_keys = [None] * SLOT_COUNT
 
@@ -257,12 +261,22 @@ class Database:
         expires[key] = when_ms
         deadlines = self.deadlines
         if len(deadlines) > 2 * len(expires) + _STALE_DEADLINES:
-            # Rebuild the heap, because most entries belong to keys that were deleted or have another time
-            # now.
-            self.deadlines = deadlines = [(due_ms, each) for each, due_ms in expires.items()]
-            heapify(deadlines)
+            self._rebuild_deadlines()
         else:
             heappush(deadlines, (when_ms, key))
+
+    def _rebuild_deadlines(self) -> None:
+        """Drop the entries of `deadlines` whose keys were deleted or have another time now."""
+        chores, outdated = self.keyspace.chores, self.deadlines
+        if chores is None or len(outdated) < MANY_KEYS:
+            self.deadlines = [(due_ms, key) for key, due_ms in self.expires.items()]
+            heapify(self.deadlines)
+            return
+        self.deadlines = []
+        keys = list(self.expires)
+        chores.table_created()
+        chores.add(refilling(self.deadlines, keys, self.expires))
+        chores.add(freeing(outdated))
 
     def remove_expire(self, key: bytes) -> bool:
         """Remove the expiry time of `key`. Returns whether it had one. O(1)."""
@@ -339,6 +353,16 @@ class Database:
             self.slot_keys = [None] * SLOT_COUNT
         return count
 
+    def clear_lazily(self) -> int:
+        """Delete all keys as `clear` does, but free their memory later if there are many (FLUSHALL ASYNC)."""
+        chores = self.keyspace.chores
+        if chores is not None and len(self.values) >= MANY_KEYS:
+            chores.add(freeing(self.values, self.expires, self.deadlines, self.sizes))
+            chores.add(freeing(*filter(None, self.slot_keys or ())))
+            if self._scan_index is not None:
+                chores.add(freeing(*self._scan_index.tables()))
+        return self.clear()
+
     def swap_contents(self, other: Database) -> None:
         """Exchange all keys with another database (SWAPDB). O(1)."""
         for name in Database.__slots__:
@@ -349,9 +373,24 @@ class Database:
 
     def scan_index(self) -> ScanIndex:
         """The index of the keys for SCAN and random picks. The first call takes O(n), later ones O(1)."""
-        if self._scan_index is None:
-            self._scan_index = ScanIndex(self.values)
+        if not isinstance(self._scan_index, ScanIndex):
+            self._scan_index = ScanIndex(self.values, self._scan_index)
+            self.table_copied()
         return self._scan_index
+
+    def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
+        """The next cursor, and up to `count` keys (SCAN). The first call copies the keys to a list."""
+        if self._scan_index is None:
+            if not cursor and count >= len(self.values):
+                return 0, list(self.values)
+            self._scan_index = Walk(self.values)
+            self.table_copied()
+        return self._scan_index.scan(cursor, count)
+
+    def table_copied(self) -> None:
+        """Report that a new table with all keys exists, which would prolong the next garbage collections."""
+        if self.keyspace.chores is not None and len(self.values) >= MANY_KEYS:
+            self.keyspace.chores.table_created()
 
     def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
         """At most `count` keys of a slot; only in cluster mode. O(count)."""

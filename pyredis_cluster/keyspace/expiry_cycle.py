@@ -1,12 +1,13 @@
 """Deletes expired keys, and expired fields of hashes, that no client accesses.
 
 `Database.deadlines` is a heap, so each cycle finds exactly the expired keys, however many others there are. A
-cycle has a time limit; the next one continues.
+cycle has a time limit; the next one continues. With `Keyspace.chores`, clients are served after each
+millisecond of a cycle.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from heapq import heappop
 
 from pyredis_cluster.keyspace.database import Database
@@ -14,6 +15,7 @@ from pyredis_cluster.keyspace.keyspace import Keyspace
 
 _KEYS_PER_LOOK = 16
 """The clock is read once for this many keys, because reading it costs about as much as expiring a few."""
+_STEP_NS = 1_000_000
 _SAMPLES = 20
 _NEWEST_SHARE = 0.05
 
@@ -29,6 +31,8 @@ class ExpiryCycle:
         self._keyspace = keyspace
         self._monotonic_ns = monotonic_ns
         self._next_database = 0
+        self._left_ns = 0
+        """The time that a cycle which runs in steps may still take."""
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
         self.expired_keys = self.expired_fields = 0
@@ -48,8 +52,38 @@ class ExpiryCycle:
         `budget_ns`. The next cycle begins with the database where this one stopped. O(d log n) for d expired
         keys.
         """
+        chores = self._keyspace.chores
+        if chores is None or budget_ns <= _STEP_NS:
+            self._count_cycle(is_done=self._expire_for(budget_ns, after_each))
+        elif self._left_ns > 0:  # the previous cycle is still running, and takes over the time of this one
+            self._count_cycle(is_done=False)
+            self._left_ns = budget_ns
+        elif self._expire_for(_STEP_NS, after_each):
+            self._count_cycle(is_done=True)
+        else:
+            self._left_ns = budget_ns - _STEP_NS
+            chores.add(self._further_steps(after_each))
+
+    def _further_steps(self, after_each: Callable[[], None]) -> Iterator[None]:
+        is_done = False
+        try:
+            while self._may_continue() and not (is_done := self._expire_for(_STEP_NS, after_each)):
+                yield
+                self._left_ns -= _STEP_NS
+        finally:
+            self._left_ns = 0
+        self._count_cycle(is_done=is_done)
+
+    def _may_continue(self) -> bool:
+        """Whether time is left, and no command since the last step has turned expiry off."""
+        keyspace = self._keyspace
+        is_on = keyspace.active_expire_enabled and keyspace.expires_on_access and not keyspace.expiry_paused
+        return is_on and self._left_ns > 0
+
+    def _expire_for(self, duration_ns: int, after_each: Callable[[], None]) -> bool:
+        """Delete expired keys and fields for about this long at most. Returns whether none are left."""
         started_ns = self._monotonic_ns()
-        deadline_ns = started_ns + budget_ns
+        deadline_ns = started_ns + duration_ns
         databases = self._keyspace.databases
         fields_before = self._keyspace.expired_fields
         is_done = True
@@ -60,11 +94,14 @@ class ExpiryCycle:
                 break
             self._next_database += 1
         self.expired_fields += self._keyspace.expired_fields - fields_before
+        self.elapsed_ns += self._monotonic_ns() - started_ns
+        return is_done
+
+    def _count_cycle(self, *, is_done: bool) -> None:
         if not is_done:
             self.time_cap_reached_count += 1
         current = 0.0 if is_done else self._sampled_percentage()
         self.stale_percentage += (current - self.stale_percentage) * _NEWEST_SHARE
-        self.elapsed_ns += self._monotonic_ns() - started_ns
 
     def _expire_due(self, db: Database, deadline_ns: int, after_each: Callable[[], None]) -> bool:
         """Delete the expired keys and fields of one database, and call `after_each` after each deletion.

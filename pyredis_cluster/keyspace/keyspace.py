@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.keyspace.chores import Chores
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.frequency import Frequency
 from pyredis_cluster.keyspace.lazy_free import LazyFree
@@ -45,6 +46,7 @@ class Keyspace:
 
     __slots__ = (
         "active_expire_enabled",
+        "chores",
         "databases",
         "dirty",
         "evicted_keys",
@@ -89,6 +91,8 @@ class Keyspace:
         """UNSETTLED if the running command has left effects to propagate or clients to wake up."""
         self.recording = SETTLED
         """The value of `unsettled` between commands: RECORDING while replicas or the AOF need all changes."""
+        self.chores: Chores | None = None
+        """Does work on large tables in steps; None if such work is done at once."""
         self.dirty = 0
         self.hits = 0
         self.misses = 0

@@ -1,7 +1,7 @@
 """Two orders of the elements of a dict: one for uniform random picks in O(1), one for SCAN.
 
 Random picks need a list without holes, so a removal there moves the last element into the hole. SCAN needs an
-order in which no element ever moves: `_Walk` numbers the elements, and a cursor is a number. An element that
+order in which no element ever moves: `Walk` numbers the elements, and a cursor is a number. An element that
 exists during a whole scan is returned exactly once, whatever is added or removed meanwhile, and any
 connection can use a cursor.
 
@@ -14,60 +14,82 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left
 from collections.abc import Iterable
+from itertools import chain, compress
 from typing import Final
 
+from pyredis_cluster.keyspace.chores import Table
 from pyredis_cluster.system import Random
 
 _STALE_ENTRIES: Final = 64
 """A walk's lists are rebuilt when the removed elements in them outnumber the others by more than this."""
 
 
-class _Walk:
+class Walk:
     """The elements for SCAN, in the order in which they were added, numbered from 1.
 
     SCAN goes from the last to the first. New elements get higher numbers than any cursor has, so a scan that
-    has begun does not see them. The lists `elements` and `numbers` keep removed elements until more than half
-    of their content is outdated. The dict `number` has only the existing elements, each with its number.
+    has begun does not see them. `elements` keeps removed elements until more than half of it is outdated.
+    Creating a walk only copies the elements to that list.
     """
 
-    __slots__ = ("elements", "next_number", "number", "numbers")
+    __slots__ = ("_numbers", "_offset", "_removed_below", "_stale_count", "elements")
 
-    def __init__(self, elements: list[bytes]) -> None:
-        self.next_number = len(elements) + 1
-        self.elements = elements.copy()
-        self.numbers = array("Q", range(1, self.next_number))
-        self.number = dict(zip(elements, self.numbers, strict=True))
+    def __init__(self, elements: Iterable[bytes]) -> None:
+        self.elements = list(elements)
+        self._numbers = array("Q")
+        """The numbers of the first elements: those that were left when outdated ones were last dropped."""
+        self._offset = 1
+        """The number of each later element is its index plus this."""
+        self._removed_below: dict[bytes, int] = {}
+        """Maps each removed element to an index. It may have been added again at or after this index."""
+        self._stale_count = 0
 
     def add(self, element: bytes) -> None:
         """Give the next number to an element that was just added to the dict. O(1)."""
-        self.number[element] = self.next_number
         self.elements.append(element)
-        self.numbers.append(self.next_number)
-        self.next_number += 1
 
     def discard(self, element: bytes) -> None:
         """Remove an existing element, so that no scan returns it any more. Amortised O(1)."""
-        del self.number[element]
-        if len(self.elements) > 2 * len(self.number) + _STALE_ENTRIES:
-            # Drop the removed elements from `elements` and `numbers`. The dict `number` has the existing
-            # elements in ascending order of their numbers, since dicts keep insertion order.
-            self.elements = list(self.number)
-            self.numbers = array("Q", self.number.values())
+        self._removed_below[element] = size = len(self.elements)
+        self._stale_count += 1
+        if 2 * self._stale_count > size + _STALE_ENTRIES:
+            self._drop_outdated()
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """The next cursor, and at most `count` elements with numbers below `cursor` (0: any).
 
         O(count + log n).
         """
-        numbers, elements, number = self.numbers, self.elements, self.number
-        end = bisect_left(numbers, cursor) if cursor else len(numbers)
+        numbers, end = self._numbers, len(self.elements)
+        if cursor - self._offset >= len(numbers):
+            end = min(cursor - self._offset, end)
+        elif cursor:
+            end = bisect_left(numbers, cursor)
         start = max(end - count, 0)
-        found = [
-            element
-            for element, its_number in zip(elements[start:end], numbers[start:end], strict=True)
-            if number.get(element) == its_number
-        ]
-        return numbers[start] if start else 0, found
+        found = self.elements[start:end]
+        if self._stale_count:
+            found = list(compress(found, self._are_current(found, start)))
+        if not start:
+            return 0, found
+        return numbers[start] if start < len(numbers) else start + self._offset, found
+
+    def tables(self) -> list[Table]:
+        """The containers that refer to the elements."""
+        return [self.elements, self._removed_below]
+
+    def _are_current(self, elements: list[bytes], start: int) -> list[bool]:
+        """For each of these elements, which begin at index `start`, whether it has not been removed."""
+        removed_below = self._removed_below.get
+        return [index >= removed_below(element, 0) for index, element in enumerate(elements, start)]
+
+    def _drop_outdated(self) -> None:
+        are_current = self._are_current(self.elements, 0)
+        later_numbers = range(len(self._numbers) + self._offset, len(self.elements) + self._offset)
+        self._numbers = array("Q", compress(chain(self._numbers, later_numbers), are_current))
+        self.elements = list(compress(self.elements, are_current))
+        self._offset = later_numbers.stop - len(self.elements)
+        self._removed_below = {}
+        self._stale_count = 0
 
 
 class ScanIndex:
@@ -79,10 +101,11 @@ class ScanIndex:
 
     __slots__ = ("_walk", "order", "position")
 
-    def __init__(self, elements: Iterable[bytes]) -> None:
+    def __init__(self, elements: Iterable[bytes], walk: Walk | None = None) -> None:
+        """`walk` continues the scans of the same elements that have begun without this index."""
         self.order = list(elements)
         self.position = {element: place for place, element in enumerate(self.order)}
-        self._walk: _Walk | None = None
+        self._walk = walk
 
     def __len__(self) -> int:
         return len(self.order)
@@ -106,6 +129,10 @@ class ScanIndex:
         if self._walk is not None:
             self._walk.discard(element)
 
+    def tables(self) -> list[Table]:
+        """The containers that refer to the elements."""
+        return [self.order, self.position, *(self._walk.tables() if self._walk is not None else ())]
+
     def random(self, random: Random) -> bytes:
         """A uniformly random element; the index must not be empty."""
         # `randrange` would take twice as long. `random()` is uniform enough, within the precision of a
@@ -118,5 +145,5 @@ class ScanIndex:
         if self._walk is None:
             if not cursor and count >= len(self.order):
                 return 0, self.order.copy()
-            self._walk = _Walk(self.order)
+            self._walk = Walk(self.order)
         return self._walk.scan(cursor, count)

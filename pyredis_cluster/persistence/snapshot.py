@@ -9,8 +9,9 @@ change.
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
-from typing import Final, Protocol
+from typing import Final, Protocol, cast
 
+from pyredis_cluster.keyspace.chores import MANY_KEYS, freeing
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.keyspace.types.string import String
@@ -52,7 +53,8 @@ class _Frozen:
 
     def __init__(self, db: Database) -> None:
         self.database = db.index
-        self.unsaved: dict[bytes, Value | None] = {**db.values}
+        self.unsaved = cast("dict[bytes, Value | None]", db.values.copy())
+        db.table_copied()
         self.expires = db.expires.copy()
         db.unsaved = self.unsaved
 
@@ -118,6 +120,9 @@ class Snapshot:
             keyspace.preserve_with(None)
             for db in keyspace.databases:
                 db.unsaved = None
+            if keyspace.chores is not None and self.keys_total >= MANY_KEYS:
+                for frozen in self._databases:
+                    keyspace.chores.add(freeing(frozen.unsaved, frozen.expires))
 
     def _preserve(self, db: Database, key: bytes, value: Value) -> None:
         if self._large is not None and self._large.value is value:

@@ -1,0 +1,49 @@
+"""Work on large tables that is done in short steps, so that clients do not wait for it.
+
+Only programs that do nothing but run servers have `Keyspace.chores`. Servers inside a test do such work at
+once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from heapq import heappush
+from typing import Any, Final, Protocol
+
+MANY_KEYS: Final = 10_000
+"""Work on smaller tables takes about a millisecond at most, and is done at once."""
+_KEYS_PER_STEP: Final = 250
+
+Table = dict[Any, Any] | list[Any]
+
+
+class Chores(Protocol):
+    """Does work between the requests of clients."""
+
+    def add(self, steps: Iterator[None]) -> None:
+        """Exhaust `steps` from the next iteration of the event loop on. No step runs during a command."""
+
+    def table_created(self) -> None:
+        """Keep the garbage collector from looking through a large table that was just created."""
+
+
+def freeing(*tables: Table) -> Iterator[None]:
+    """Steps that empty tables which are no longer used. Python would free all their elements at once."""
+    for table in tables:
+        remove = table.popitem if isinstance(table, dict) else table.pop
+        while table:
+            for _ in range(min(len(table), _KEYS_PER_STEP)):
+                remove()
+            yield
+
+
+def refilling(
+    deadlines: list[tuple[int, bytes]], keys: list[bytes], expires: dict[bytes, int]
+) -> Iterator[None]:
+    """Steps that move `keys` into the heap `deadlines`, each with the expiry time that it has by then."""
+    while keys:
+        for key in keys[-_KEYS_PER_STEP:]:
+            if key in expires:
+                heappush(deadlines, (expires[key], key))
+        del keys[-_KEYS_PER_STEP:]
+        yield
