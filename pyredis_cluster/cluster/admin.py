@@ -71,7 +71,7 @@ def forget(state: ClusterState, node_id: str) -> None:
         raise CommandError("ERR I tried hard but I can't forget myself...")
     if node is state.myself.primary:
         raise CommandError("ERR Can't forget my master!")
-    state.blacklist.add(node_id, state.now_ms)
+    state.blacklist.add(node_id, state.now_ms, state.settings.blacklist_ttl_s)
     state.delete_node(node)
     _changed(state)
 

@@ -13,6 +13,7 @@ from typing import Final
 
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.state import ClusterState
+from pyredis_cluster.cluster.wire import Detail
 from pyredis_cluster.config.announcing import ANY, SAME, AnnounceRule
 
 
@@ -20,18 +21,26 @@ from pyredis_cluster.config.announcing import ANY, SAME, AnnounceRule
 class AdvertisedAddresses:
     """Shows a client the nodes of this host at the address `host`, with `port_shift` added to their ports.
 
-    If `host` is empty, all nodes are shown at the addresses that they announce.
+    If `host` is empty, all nodes are shown at the addresses that they announce. Nodes of Valkey can announce
+    others for clients than for nodes. `family` says which of these this client gets; None: those for nodes.
     """
 
     host: str = ""
     port_shift: int = 0
+    family: Detail | None = None
 
     def ip(self, state: ClusterState, node: KnownNode) -> str:
         """The address of `node` that the client is shown."""
+        if self.family is not None and self.family in node.details:
+            return node.details[self.family]
         return self.host if self._concerns(state, node) else node.ip
 
     def port(self, state: ClusterState, node: KnownNode, *, tls: bool) -> int:
         """The port of `node` that the client should connect to."""
+        if self.family is not None and (
+            port := node.details.get(Detail.TLS_PORT if tls else Detail.TCP_PORT)
+        ):
+            return int(port)
         return self.shifted(state, node, node.client_port(tls))
 
     def shifted(self, state: ClusterState, node: KnownNode, port: int) -> int:

@@ -59,6 +59,10 @@ class ClusterCore:
         self.state = state = ClusterState(
             settings, random, keys_in_slot, repl_offset, repl_silence_ms, now_ms
         )
+        if settings.has_secret or settings.is_valkey:
+            from pyredis_cluster.cluster.newer.rules import NewerRules
+
+            state.newer = NewerRules(state)
         self.shown = state
         """The nodes and slots that clients are shown: `state`, or wrong ones set by a test with FAULT."""
         # One byte per slot: 1 if commands for the slot run here without a call of `redirect`. The server
@@ -119,11 +123,11 @@ class ClusterCore:
         """Whether clients may be served: the nodes that `wake` asked have answered, or had enough time."""
         return resume_check.is_up_to_date(self.state)
 
-    def receive(self, link_id: int, message: Message) -> None:
-        """Act on a message. It is dropped if its link has been closed."""
+    def receive(self, link_id: int, message: Message, size: int = 0) -> None:
+        """Act on a message of `size` bytes. It is dropped if its link has been closed."""
         link = self.state.links.get(link_id)
         if link is not None:
-            receive(self.state, link, message)
+            receive(self.state, link, message, size)
 
     def accept_link(self, peer_ip: str, local_ip: str) -> int:
         """Register a connection that another node has opened; returns its link id."""
@@ -192,7 +196,9 @@ class ClusterCore:
             state.out.update_state = True
             state.out.save_config()
         names = (settings.announce_hostname, settings.announce_human_nodename)
-        if names != (me.hostname, me.human_nodename):
+        details = {detail: text for detail, text in settings.details.items() if text}
+        if names != (me.hostname, me.human_nodename) or details != me.details:
+            me.details = details
             me.hostname, me.human_nodename = names
             state.out.save_config()
 

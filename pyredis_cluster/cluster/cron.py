@@ -74,13 +74,13 @@ def _reconnect(state: ClusterState, node: KnownNode) -> None:
     handshake_ms = max(state.settings.node_timeout_ms, _MIN_HANDSHAKE_MS)
     if node.in_handshake and state.now_ms - node.created_ms > handshake_ms:
         state.delete_node(node)
-    elif node.link is None:
+    elif node.link is None and not state.settings.skips_reconnecting:
         state.open_link(node)
 
 
 def _ping_random_node(state: ClusterState) -> None:
     """Once a second, choose five nodes at random and ping the one with the oldest PONG."""
-    if state.now_ms < state.next_random_ping_ms:
+    if state.now_ms < state.next_random_ping_ms or state.settings.skips_random_pings:
         return
     state.next_random_ping_ms = state.now_ms + _RANDOM_PING_MS
     nodes = list(state.nodes.values())

@@ -8,7 +8,7 @@ from pyredis_cluster.cluster import bitmap, wire
 from pyredis_cluster.cluster.advertised_addresses import AS_ANNOUNCED, AdvertisedAddresses
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.state import ClusterState
-from pyredis_cluster.cluster.wire import MESSAGE_NAMES
+from pyredis_cluster.cluster.wire import MESSAGE_NAMES, MessageType
 
 
 def describe_nodes(
@@ -103,15 +103,36 @@ def describe_info(state: ClusterState) -> str:
         f"cluster_slots_ok:{assigned - failed - suspected}",
         f"cluster_slots_pfail:{suspected}",
         f"cluster_slots_fail:{failed}",
+        *(_failure_counts(state) if state.settings.counts_failures else ()),
         f"cluster_known_nodes:{len(state.nodes)}",
         f"cluster_size:{state.size}",
         f"cluster_current_epoch:{state.current_epoch}",
         f"cluster_my_epoch:{state.myself.slot_owner.config_epoch}",
         *_message_counts("sent", state.sent),
         *_message_counts("received", state.received),
+        *(_byte_counts(state) if state.settings.counts_bytes else ()),
         f"total_cluster_links_buffer_limit_exceeded:{state.links_over_limit}",
     ]
     return "".join([line + "\r\n" for line in lines])
+
+
+def _failure_counts(state: ClusterState) -> list[str]:
+    everyone = list(state.nodes.values())
+    voters = [node for node in everyone if node.is_primary and node.slot_count]
+    return [
+        f"cluster_{group}_{name}:{sum(1 for node in nodes if node.flags & flag)}"
+        for group, nodes in (("nodes", everyone), ("voting_nodes", voters))
+        for name, flag in (("pfail", wire.PFAIL), ("fail", wire.FAIL))
+    ]
+
+
+def _byte_counts(state: ClusterState) -> list[str]:
+    groups = {"": list(MessageType), "pubsub_": list(wire.PUBLISHING), "module_": [MessageType.MODULE]}
+    return [
+        f"cluster_stats_{group}bytes_{what}:{sum(counts[type_] for type_ in types)}"
+        for group, types in groups.items()
+        for what, counts in (("sent", state.sent_bytes), ("received", state.received_bytes))
+    ]
 
 
 def _message_counts(what: str, counts: list[int]) -> list[str]:
@@ -127,7 +148,12 @@ def _message_counts(what: str, counts: list[int]) -> list[str]:
 def _auxiliary_fields(node: KnownNode, *, tls: bool) -> str:
     other_port = f",tcp-port={node.tcp_port}" if tls else f",tls-port={node.tls_port}"
     nodename = f",nodename={node.human_nodename}" if node.human_nodename else ""
-    return f"{other_port}{nodename},shard-id={node.shard_id}"
+    details = ""
+    for detail, text in node.details.items():
+        # Leave out a zone that would make the file unreadable. Its node announces it again.
+        if detail.fits_in_file(text):
+            details = f",{detail}={text}{details}"
+    return f"{details}{other_port}{nodename},shard-id={node.shard_id}"
 
 
 def _slots(node: KnownNode) -> str:

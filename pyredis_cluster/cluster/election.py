@@ -19,9 +19,9 @@ from pyredis_cluster.cluster.sending import broadcast, broadcast_pong
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 
-_FIXED_DELAY_MS: Final = 500
-_RANDOM_DELAY_MS: Final = 500
-_DELAY_PER_RANK_MS: Final = 1000
+_STEP_MS: Final = 500
+_STEPS_PER_RANK: Final = 2
+_STEPS_PER_NODE_TIMEOUT: Final = 30
 _MIN_TIMEOUT_MS: Final = 2000
 _RETRY_TIMEOUTS: Final = 2
 _RELOG_MS: Final = 10_000
@@ -100,7 +100,7 @@ def replace_primary(state: ClusterState) -> None:
 
 def _has_reason(state: ClusterState) -> bool:
     primary = state.myself.primary
-    if not state.myself.is_replica or primary is None or primary.slot_count == 0:
+    if not state.myself.is_replica or primary is None or not (primary.slot_count or state.settings.is_valkey):
         return False
     return _was_asked_for(state) or (primary.is_failed and not state.settings.replica_no_failover)
 
@@ -144,12 +144,20 @@ def _rank(state: ClusterState) -> int:
     )
 
 
+def _step_ms(state: ClusterState) -> int:
+    """The unit of the delay before an election. Valkey 9.1 shortens it along with the node timeout."""
+    if not state.settings.scales_election_delay:
+        return _STEP_MS
+    return max(min(state.settings.node_timeout_ms // _STEPS_PER_NODE_TIMEOUT, _STEP_MS), 1)
+
+
 def _schedule(state: ClusterState) -> None:
     former = state.candidacy
     rank = delay_ms = 0
     if state.manual_failover is None:
         rank = _rank(state)
-        delay_ms = _FIXED_DELAY_MS + state.random.randrange(_RANDOM_DELAY_MS) + rank * _DELAY_PER_RANK_MS
+        step_ms = _step_ms(state)
+        delay_ms = step_ms + state.random.randrange(step_ms) + rank * _STEPS_PER_RANK * step_ms
     state.candidacy = Candidacy(
         state.now_ms + delay_ms,
         rank,
@@ -169,7 +177,7 @@ def _update_rank(state: ClusterState, candidacy: Candidacy) -> None:
     rank = _rank(state)
     if rank <= candidacy.rank:
         return
-    added_ms = (rank - candidacy.rank) * _DELAY_PER_RANK_MS
+    added_ms = (rank - candidacy.rank) * _STEPS_PER_RANK * _step_ms(state)
     candidacy.start_ms += added_ms
     candidacy.rank = rank
     state.out.log("notice", f"Replica rank updated to #{rank}, added {added_ms} milliseconds of delay.")

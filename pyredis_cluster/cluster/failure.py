@@ -64,6 +64,8 @@ def undo_failure(state: ClusterState, node: KnownNode) -> None:
 
 def add_report(state: ClusterState, node: KnownNode, reporter: KnownNode) -> None:
     """Record that `reporter` considers `node` suspected or failed; set FAIL if the majority agrees now."""
+    if node.is_failed and state.settings.counts_failures:
+        return
     if reporter not in node.failure_reports:
         state.out.log("verbose", _report_text(reporter, node) + "as not reachable.")
     node.failure_reports[reporter] = state.now_ms

@@ -31,6 +31,8 @@ def handle_gossip(
 
     Source: the part of clusterProcessPacket for these types.
     """
+    if state.newer is not None and sender is not None:
+        state.newer.before_gossip(sender, header)
     if header.type != MessageType.PONG:
         _answer(state, link, sender, header, body)
     if not link.inbound and not _is_right_peer(state, link, sender, header):
@@ -57,6 +59,8 @@ def handle_gossip(
     for entry in body.entries:
         _hear(state, sender, entry)
     _handle_extensions(state, sender, body.extensions)
+    if state.newer is not None and sender.node_id in state.nodes:
+        state.newer.after_gossip(sender, header, body.extensions)
 
 
 def update_address(state: ClusterState, node: KnownNode, link: Link, header: Header) -> bool:
@@ -248,7 +252,8 @@ def _hear_of_new_node(state: ClusterState, entry: GossipEntry) -> None:
 def _handle_extensions(state: ClusterState, sender: KnownNode, extensions: Extensions) -> None:
     for forgotten in extensions.forgotten:
         _forget(state, forgotten.node_id, forgotten.ttl_s)
-    for type_ in extensions.unknown:
+    unused = dict(extensions.newer) if state.newer is None else ()
+    for type_ in (*unused, *extensions.unknown):
         state.out.log("verbose", f"Received unknown extension type {type_}")
     if sender.node_id not in state.nodes:  # the sender has asked this node to forget it
         return

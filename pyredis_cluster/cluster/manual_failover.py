@@ -24,8 +24,7 @@ from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.protocol.errors import CommandError
 
-_LIMIT_MS: Final = 5000
-_PAUSE_MS: Final = 2 * _LIMIT_MS
+_PAUSE_TIMEOUTS: Final = 2
 
 
 def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
@@ -41,7 +40,7 @@ def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
     if not force and not takeover and (primary.is_failed or primary.link is None):
         raise CommandError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
     end_manual_failover(state)
-    manual = state.manual_failover = ManualFailover(state.now_ms + _LIMIT_MS)
+    manual = state.manual_failover = ManualFailover(state.now_ms + state.settings.manual_failover_timeout_ms)
     if takeover:
         state.out.log("notice", "Taking over the master (user request).")
         bump_without_consensus(state)
@@ -59,8 +58,10 @@ def handle_request(state: ClusterState, sender: KnownNode, link: Link) -> None:
     if sender.primary is not state.myself:
         return
     end_manual_failover(state)
-    state.manual_failover = ManualFailover(state.now_ms + _LIMIT_MS, replica=sender)
-    state.out.emit(PauseWrites(_PAUSE_MS))
+    state.manual_failover = ManualFailover(
+        state.now_ms + state.settings.manual_failover_timeout_ms, replica=sender
+    )
+    state.out.emit(PauseWrites(_PAUSE_TIMEOUTS * state.settings.manual_failover_timeout_ms))
     name = f"{sender.node_id} ({sender.human_nodename})"
     state.out.log("warning", f"Manual failover requested by replica {name}.")
     send_ping(state, link, MessageType.PING)

@@ -29,7 +29,7 @@ class Header(NamedTuple):
     """The header of every message, which describes its sender.
 
     `primary` is "" if the sender is a primary. `ip` is "" if receivers should take the address from the
-    socket.
+    socket. A light header has only the type, and `sender` is "".
     """
 
     type: int
@@ -68,10 +68,15 @@ class ForgottenNode(NamedTuple):
     ttl_s: int
 
 
+RawExtension: TypeAlias = tuple[int, bytes]
+"""The type and the data of an extension."""
+
+
 class Extensions(NamedTuple):
     """The extensions of a PING, PONG or MEET.
 
     The field of a missing extension is "" or (). `unknown` lists the types of extensions that were skipped.
+    `newer` has those of versions after 7.2, whose meaning depends on the sender.
     """
 
     hostname: str = ""
@@ -79,6 +84,7 @@ class Extensions(NamedTuple):
     forgotten: tuple[ForgottenNode, ...] = ()
     shard_id: str = ""
     unknown: tuple[int, ...] = ()
+    newer: tuple[RawExtension, ...] = ()
 
 
 class Gossip(NamedTuple):
@@ -176,6 +182,20 @@ def encode(header: Header, body: Body = None) -> bytes:
     return packed + data
 
 
+def encode_light(type_: MessageType, body: Published) -> bytes:
+    """The bytes of a message with Valkey's light header."""
+    data = _encode_plain(body)
+    total = wire.LIGHT_HEADER.size + len(data)
+    return wire.LIGHT_HEADER.pack(wire.SIGNATURE, total, wire.PROTOCOL_VERSION, type_ | wire.LIGHT) + data
+
+
+def decode_light(data: bytes) -> Message:
+    """Decode a message whose light header `Framer` has checked. Raises BusProtocolError."""
+    type_ = wire.LIGHT_HEADER.unpack_from(data)[-1] & ~wire.LIGHT
+    decode_body = _decode_module if type_ == MessageType.MODULE else _decode_published
+    return Message(Header(type_, ""), decode_body(data, wire.LIGHT_HEADER.size))
+
+
 def decode(data: bytes) -> Message:
     """Decode exactly one message. Raises BusProtocolError, and nothing else, for invalid bytes."""
     size = len(data)
@@ -254,20 +274,20 @@ def _expect(data: bytes, size: int) -> None:
         raise BusProtocolError(f"message of {len(data)} bytes where {size} are due")
 
 
-def _decode_published(data: bytes) -> Published:
-    start = HEADER_BYTES + wire.PUBLISH_LENGTHS.size
+def _decode_published(data: bytes, offset: int = HEADER_BYTES) -> Published:
+    start = offset + wire.PUBLISH_LENGTHS.size
     if len(data) < start:
         raise BusProtocolError("message ends within the lengths of channel and message")
-    channel_size, message_size = wire.PUBLISH_LENGTHS.unpack_from(data, HEADER_BYTES)
+    channel_size, message_size = wire.PUBLISH_LENGTHS.unpack_from(data, offset)
     _expect(data, start + channel_size + message_size)
     return Published(data[start : start + channel_size], data[start + channel_size :])
 
 
-def _decode_module(data: bytes) -> ModuleData:
-    start = HEADER_BYTES + wire.MODULE.size
+def _decode_module(data: bytes, offset: int = HEADER_BYTES) -> ModuleData:
+    start = offset + wire.MODULE.size
     if len(data) < start:
         raise BusProtocolError("message ends within the module's head")
-    module_id, size, type_ = wire.MODULE.unpack_from(data, HEADER_BYTES)
+    module_id, size, type_ = wire.MODULE.unpack_from(data, offset)
     _expect(data, start + size)
     return ModuleData(module_id, type_, data[start:])
 
@@ -293,6 +313,7 @@ def _decode_extensions(data: bytes, offset: int, count: int) -> tuple[Extensions
     hostname = human_nodename = shard_id = ""
     forgotten: list[ForgottenNode] = []
     unknown: list[int] = []
+    newer: list[RawExtension] = []
     for _ in range(count):
         if len(data) < offset + wire.EXTENSION.size:
             raise BusProtocolError("message ends within an extension's head")
@@ -312,9 +333,13 @@ def _decode_extensions(data: bytes, offset: int, count: int) -> tuple[Extensions
         elif type_ == ExtensionType.SHARD_ID:
             _expect(value, wire.NODE_ID_BYTES)
             shard_id = value.decode("latin-1")
+        elif type_ in wire.NEWER_EXTENSIONS:
+            newer.append((type_, value))
         else:
             unknown.append(type_)
-    return Extensions(hostname, human_nodename, tuple(forgotten), shard_id, tuple(unknown)), offset
+    return Extensions(
+        hostname, human_nodename, tuple(forgotten), shard_id, tuple(unknown), tuple(newer)
+    ), offset
 
 
 def _encode_plain(body: Body) -> bytes:
@@ -365,7 +390,7 @@ def _encode_extensions(extensions: Extensions) -> list[bytes]:
         parts.append(_extension(ExtensionType.FORGOTTEN_NODE, value))
     if extensions.shard_id:
         parts.append(_extension(ExtensionType.SHARD_ID, extensions.shard_id.encode("latin-1")))
-    return parts
+    return parts + [_extension(type_, value) for type_, value in extensions.newer]
 
 
 def _extension(type_: int, value: bytes) -> bytes:

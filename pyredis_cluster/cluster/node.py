@@ -86,6 +86,9 @@ class KnownNode:
     cached_bits: int = 0
     # The nodes that have reported this one as down, each with the time of its latest report.
     failure_reports: dict[KnownNode, int] = field(default_factory=dict)
+    details: dict[wire.Detail, str] = field(default_factory=dict)
+    # None until the node has sent a PING or PONG, and always if this node is of version 7.2 or older.
+    is_valkey: bool | None = None
 
     @property
     def is_primary(self) -> bool:

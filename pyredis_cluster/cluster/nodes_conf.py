@@ -16,6 +16,7 @@ from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _FLAGS: Final = {name: flag for flag, name in FLAG_NAMES} | {"noflags": 0}
+_DETAILS: Final = frozenset(wire.Detail)
 _MIN_FIELDS: Final = 8
 _MAX_PORT: Final = 65535
 _LEADING_NUMBER: Final = re.compile(r"[0-9]{1,20}")
@@ -134,6 +135,9 @@ class _Loader:
 
     def _load_auxiliary_field(self, node: KnownNode, field: str) -> str:
         name, equals, value = field.partition("=")
+        if equals and name in _DETAILS:
+            self._load_detail(node, wire.Detail(name), value)
+            return name
         if not equals or "=" in value or not _FORBIDDEN_IN_FIELDS.isdisjoint(field):
             raise _MalformedError
         if name == "shard-id":
@@ -148,10 +152,14 @@ class _Loader:
             node.tcp_port = _port(value)
         elif name == "tls-port":
             node.tls_port = _port(value)
-        elif name not in ("availability-zone", "client-tcp-port", "client-tls-port"):
-            # Fields of later Valkey versions are ignored. Any other field is invalid.
+        else:
             raise _MalformedError
         return name
+
+    def _load_detail(self, node: KnownNode, detail: wire.Detail, text: str) -> None:
+        """Store a field that Valkey has added, if the emulated version knows it."""
+        if detail in self._state.settings.details:
+            node.details = {detail: str(_port(text)) if detail.is_port else text} | node.details
 
     def _load_flags(self, node: KnownNode, field: str) -> None:
         for name in field.lower().split(","):

@@ -58,17 +58,22 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
     if state.not_claimed:
         claimed_again = claimed_bits & owned_bits & bitmap.of_few(state.not_claimed)
         state.not_claimed.difference_update(bitmap.bits(claimed_again))
-    # Ignore claims to slots that this node is importing: only CLUSTER SETSLOT changes their owner.
-    importing = bitmap.of_few(state.importing_from)
+    # Redis ignores claims to slots that it is importing: only CLUSTER SETSLOT changes their owner.
+    importing = 0 if state.settings.is_valkey else bitmap.of_few(state.importing_from)
     taken = claimed_bits & ~owned_bits & ~importing & ~_firmly_owned(state, config_epoch)
     lost_with_keys = [slot for slot in bitmap.bits(taken & me.slot_bits()) if state.keys_in_slot(slot)]
     lost_by_us = (taken & my_primary.slot_bits()).bit_count() if my_primary is not None else 0
     if taken:
         _save_taking(state, claimant, taken)
         state.take_slots(claimant, taken)
+        if state.newer is not None:
+            state.newer.slots_taken(claimant, taken)
         state.out.update_state = True
     state.not_claimed.update(bitmap.bits(owned_bits & ~claimed_bits))
     took_all = lost_by_us == claimed_bits.bit_count()
+    if state.settings.is_valkey and claimant.is_valkey:
+        # Valkey tells a failover from a migration of all slots by the shard.
+        took_all = claimant.shard_id == me.shard_id
     _settle_loss(state, claimant, lost_by_us, took_all, lost_with_keys)
 
 

@@ -17,8 +17,8 @@ from pyredis_cluster.cluster.voting import handle_auth_request
 from pyredis_cluster.cluster.wire import MessageType
 
 
-def receive(state: ClusterState, link: Link, message: Message) -> None:
-    """Act on `message`. From unknown senders only PING, PONG and MEET are accepted.
+def receive(state: ClusterState, link: Link, message: Message, size: int = 0) -> None:
+    """Act on a message of `size` bytes. From unknown senders only PING, PONG and MEET are accepted.
 
     Source: clusterProcessPacket.
     """
@@ -26,6 +26,7 @@ def receive(state: ClusterState, link: Link, message: Message) -> None:
     type_ = header.type
     if type_ < len(MessageType):
         state.received[type_] += 1
+        state.received_bytes[type_] += size
     if isinstance(body, Unknown):
         if body.version == wire.PROTOCOL_VERSION:
             state.out.log("warning", f"Received unknown packet type: {type_}")
@@ -33,7 +34,7 @@ def receive(state: ClusterState, link: Link, message: Message) -> None:
     sender = _sender(state, link, header)
     if sender is not None:
         sender.data_received_ms = state.now_ms
-        if not sender.in_handshake and sender is not state.myself:
+        if header.sender and not sender.in_handshake and sender is not state.myself:
             # A replica sends the config epoch of its primary. While this node still takes the sender for a
             # primary, ignore that epoch. Otherwise this node would tell others, as Redis does, that the
             # sender owns its former slots with that epoch. PING and PONG need no such check, because they

@@ -51,6 +51,7 @@ class Query(NamedTuple):
     has_several_keys: bool = False
     count_missing: Callable[[], tuple[int, int]] = lambda: (0, 0)
     advertised: AdvertisedAddresses = AS_ANNOUNCED
+    crosses_databases: bool = False
 
 
 _DOWN = Redirection(Redirect.CLUSTERDOWN, b"CLUSTERDOWN The cluster is down")
@@ -83,7 +84,7 @@ def is_transfer(state: ClusterState, slot: int, name: str) -> bool:
 
     `redirect` comes to the same result, but takes longer than these commands themselves.
     """
-    if not state.ok or state.slots[slot] is None:
+    if not state.ok or state.slots[slot] is None or state.myself.is_replica:
         return False
     if slot in state.migrating_to:
         return name == "migrate"
@@ -143,13 +144,17 @@ def _redirect_open_slot(
     Returns (True, None) if the command may run here, and (False, redirection) if not. Returns (False, None)
     if the caller must decide as for a slot that is not being moved.
     """
+    if state.myself.is_replica and (query.is_write or not query.session_is_readonly):
+        return False, None
+    if query.crosses_databases:
+        return False, _TRY_AGAIN
     if query.is_migrate:
         return True, None
     # Shard channels stay with the owner while the keys are migrated. So decide as for a slot that is not
     # being moved.
     if query.is_shard_pubsub:
         return False, None
-    target = state.migrating_to.get(slot) if owner is state.myself else None
+    target = state.migrating_to.get(slot) if owner is state.myself.slot_owner else None
     if target is not None:
         existing, missing = query.count_missing()
         if not missing:

@@ -50,9 +50,10 @@ def become_replica_of(state: ClusterState, primary: KnownNode) -> None:
     me = state.myself
     assert primary is not me
     assert me.slot_count == 0
+    if not state.settings.is_valkey or primary.shard_id != me.shard_id:
+        state.close_all_slots()
     if me.is_primary:
         me.flags = me.flags & ~(wire.PRIMARY | wire.MIGRATE_TO) | wire.REPLICA
-        state.close_all_slots()
     elif me.primary is not None:
         state.remove_replica(me.primary, me)
     state.add_replica(primary, me)

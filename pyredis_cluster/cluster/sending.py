@@ -14,6 +14,7 @@ from pyredis_cluster.cluster.messages import (
     Published,
     SlotsUpdate,
     encode,
+    encode_light,
 )
 from pyredis_cluster.cluster.node import KnownNode, Link
 from pyredis_cluster.cluster.state import ClusterState
@@ -48,7 +49,7 @@ def build_header(state: ClusterState, type_: MessageType, message_flags: int = 0
         port,
         secondary_port,
         settings.announced_bus_port,
-        me.flags,
+        me.flags | settings.capabilities,
         0 if state.ok else 1,
         message_flags,
     )
@@ -69,12 +70,23 @@ def broadcast(state: ClusterState, type_: MessageType, body: Body = None, *, mes
 def send_to_nodes(
     state: ClusterState, nodes: list[KnownNode], type_: MessageType, body: Body, message_flags: int = 0
 ) -> None:
-    """Send one message to those of `nodes` that have a link. It is encoded only once."""
+    """Send one message to those of `nodes` that have a link. Each form of it is encoded only once."""
     links = [node.link for node in nodes if node.link is not None]
+    if state.settings.is_valkey and isinstance(body, Published):
+        light = encode_light(type_, body)
+        for link in filter(_reads_light, links):
+            _queue(state, link, type_, light)
+        links = [link for link in links if not _reads_light(link)]
     if links:
         data = encode(build_header(state, type_, message_flags), body)
         for link in links:
             _queue(state, link, type_, data)
+
+
+def _reads_light(link: Link) -> bool:
+    """Whether the peer accepts light messages. They name no sender, so it must have answered on this link."""
+    node = link.node
+    return node is not None and bool(node.is_valkey) and node.pong_received_ms >= link.created_ms
 
 
 def send_ping(state: ClusterState, link: Link, type_: MessageType) -> None:
@@ -84,12 +96,14 @@ def send_ping(state: ClusterState, link: Link, type_: MessageType) -> None:
     """
     if type_ == MessageType.PING and not link.inbound and link.node is not None:
         link.node.ping_sent_ms = state.now_ms
-    send(state, link, type_, _gossip(state))
+    send(state, link, type_, _gossip(state, link.node))
 
 
-def _gossip(state: ClusterState) -> Gossip:
+def _gossip(state: ClusterState, receiver: KnownNode | None) -> Gossip:
     entries = tuple([_gossip_entry(state, node) for node in choose_gossip(state)])
     extensions = _extensions(state) if state.settings.sends_extensions else Extensions()
+    if state.newer is not None:
+        extensions = extensions._replace(newer=state.newer.extensions_for(receiver))
     return Gossip(entries, extensions)
 
 
@@ -103,7 +117,10 @@ def broadcast_pong(state: ClusterState, *, among_replicas: bool = False) -> None
     nodes = [node for node in state.nodes.values() if not node.flags & (wire.MYSELF | wire.HANDSHAKE)]
     if among_replicas:
         nodes = [node for node in nodes if node.primary is not None and node.primary in (me, me.primary)]
-    send_to_nodes(state, nodes, MessageType.PONG, _gossip(state))
+    # Nodes of the same product get the same extensions.
+    for is_valkey in (None, False, True):
+        if alike := [node for node in nodes if node.is_valkey is is_valkey]:
+            send_to_nodes(state, alike, MessageType.PONG, _gossip(state, alike[0]))
 
 
 def send_update(state: ClusterState, link: Link | None, node: KnownNode) -> None:
@@ -139,7 +156,7 @@ def choose_gossip(state: ClusterState) -> list[KnownNode]:
     nodes = list(state.nodes.values())
     total = len(nodes)
     fresh = total - 2  # nodes left to choose from: all but this one and the receiver
-    wanted = min(max(total // 10, _MIN_GOSSIP_ENTRIES), fresh)
+    wanted = min(max(total * state.settings.gossip_percent // 100, _MIN_GOSSIP_ENTRIES), fresh)
     chosen: dict[KnownNode, None] = {}
     attempts = wanted * 3
     while fresh > 0 and len(chosen) < wanted and attempts > 0:
@@ -190,3 +207,4 @@ def _extensions(state: ClusterState) -> Extensions:
 def _queue(state: ClusterState, link: Link, type_: MessageType, data: bytes) -> None:
     state.out.ready.sends.append((link.link_id, data))
     state.sent[type_] += 1
+    state.sent_bytes[type_] += len(data)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.cluster.blacklist import BLACKLIST_TTL_S
+from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET, Detail
 from pyredis_cluster.config.announcing import AnnounceRule
 
 NODE_TIMEOUT_MS_DEFAULT = 15_000
@@ -23,7 +24,7 @@ class EndpointType(Enum):
 class ClusterSettings:
     """One field per directive, with Redis's defaults. Ports that are not set are 0, texts "".
 
-    Two fields are no directives. `writable_delay_ms`: a primary that has just started keeps the state `fail`
+    Some fields are no directives. `writable_delay_ms`: a primary that has just started keeps the state `fail`
     for this time, so that it can learn of a failover that happened meanwhile. A higher value delays each
     start, a lower one risks writes to slots that another node has taken over. `sends_extensions` is false if
     `redis-version` is 6.2: nodes of that version drop a PING with extensions.
@@ -54,6 +55,34 @@ class ClusterSettings:
     announce_rules: tuple[AnnounceRule, ...] = ()
     writable_delay_ms: int = 2000
     sends_extensions: bool = True
+    blacklist_ttl_s: int = BLACKLIST_TTL_S
+    manual_failover_timeout_ms: int = 5000
+    gossip_percent: int = 10
+    save_behavior: str = "sync"
+    details: dict[Detail, str] = field(default_factory=dict)
+    """All details that this version knows, with the text that this node announces."""
+
+    # Subcommands of DEBUG set these.
+    skips_random_pings: bool = False
+    skips_reconnecting: bool = False
+    closes_link_on_drop: bool = False
+
+    # These depend on the emulated version: see `server.cluster.settings`.
+    has_secret: bool = False
+    """Whether the nodes agree on a password for their own client connections."""
+    is_valkey: bool = False
+    """Whether the node uses light messages, and follows the rules in `newer.shards`."""
+    capabilities: int = 0
+    """The node flags `READS_…`."""
+    votes_again: bool = False
+    """Whether a primary may vote twice about the same primary within two node timeouts."""
+    counts_failures: bool = False
+    """Whether CLUSTER INFO counts failing nodes. Reports about a failed node are then ignored."""
+    counts_bytes: bool = False
+    shows_shard_id: bool = False
+    refuses_own_marks: bool = False
+    """Whether SETSLOT refuses this node itself as the other end of a migration."""
+    scales_election_delay: bool = False
 
     @property
     def listen_port(self) -> int:

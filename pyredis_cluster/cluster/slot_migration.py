@@ -21,9 +21,7 @@ from pyredis_cluster.protocol.errors import CommandError
 
 def mark_migrating(state: ClusterState, slot: int, node_id: str) -> None:
     """Mark a slot of this node as migrating to node `node_id` (SETSLOT MIGRATING). Raises CommandError."""
-    if state.slots[slot] is not state.myself:
-        raise CommandError(f"ERR I'm not the owner of hash slot {slot}")
-    state.open_slot(slot, state.migrating_to, _other_primary(state, node_id))
+    state.open_slot(slot, state.migrating_to, checked_target(state, slot, node_id))
     _changed(state)
 
 
@@ -32,9 +30,7 @@ def mark_importing(state: ClusterState, slot: int, node_id: str) -> None:
 
     Raises CommandError.
     """
-    if state.slots[slot] is state.myself:
-        raise CommandError(f"ERR I'm already the owner of hash slot {slot}")
-    state.open_slot(slot, state.importing_from, _other_primary(state, node_id))
+    state.open_slot(slot, state.importing_from, checked_source(state, slot, node_id))
     _changed(state)
 
 
@@ -53,20 +49,16 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
     and notifies all nodes.
     """
     me = state.myself
-    owner = _primary(known_node(state, node_id))
-    was_mine = state.slots[slot] is me
+    owner = checked_owner(state, slot, node_id)
+    # Only in Valkey can this node be a replica here.
+    primary = me.slot_owner
+    was_ours = state.slots[slot] is primary
     is_news = state.slots[slot] is not owner or slot in state.migrating_to or slot in state.importing_from
-    has_keys = state.keys_in_slot(slot) > 0
-    if was_mine and owner is not me and has_keys:
-        raise CommandError(
-            f"ERR Can't assign hashslot {slot} to a different node"
-            " while I still hold keys for this hash slot."
-        )
-    if not has_keys:
+    if not state.keys_in_slot(slot):
         state.open_slot(slot, state.migrating_to, None)
     state.delete_slot(slot)
     state.add_slot(owner, slot)
-    if was_mine and owner is not me and me.slot_count == 0 and state.settings.allow_replica_migration:
+    if was_ours and primary.slot_count == 0 and state.settings.allow_replica_migration:
         state.out.log(
             "notice",
             "Configuration change detected. Reconfiguring myself as a replica of"
@@ -78,6 +70,8 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
             state.out.log("notice", f"configEpoch updated after importing slot {slot}")
         state.open_slot(slot, state.importing_from, None)
         broadcast_pong(state)
+    elif owner is primary:
+        state.open_slot(slot, state.importing_from, None)
     if is_news:  # false if a PING of the new owner has already changed the table
         _changed(state)
         if owner is me:
@@ -86,10 +80,37 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
             state.out.save_config(fsync=True)
 
 
+def checked_target(state: ClusterState, slot: int, node_id: str) -> KnownNode:
+    """The node that SETSLOT MIGRATING names. Raises CommandError if the command is refused."""
+    if state.myself.is_primary and state.slots[slot] is not state.myself:
+        raise CommandError(f"ERR I'm not the owner of hash slot {slot}")
+    return _other_primary(state, node_id)
+
+
+def checked_source(state: ClusterState, slot: int, node_id: str) -> KnownNode:
+    """The node that SETSLOT IMPORTING names. Raises CommandError if the command is refused."""
+    if state.slots[slot] is state.myself:
+        raise CommandError(f"ERR I'm already the owner of hash slot {slot}")
+    return _other_primary(state, node_id)
+
+
+def checked_owner(state: ClusterState, slot: int, node_id: str) -> KnownNode:
+    """The node that SETSLOT NODE names. Raises CommandError if the command is refused."""
+    owner = _primary(known_node(state, node_id))
+    if state.slots[slot] is state.myself and owner is not state.myself and state.keys_in_slot(slot):
+        raise CommandError(
+            f"ERR Can't assign hashslot {slot} to a different node"
+            " while I still hold keys for this hash slot."
+        )
+    return owner
+
+
 def _other_primary(state: ClusterState, node_id: str) -> KnownNode:
     node = state.lookup(node_id)
     if node is None:
         raise CommandError(f"ERR I don't know about node {node_id}")
+    if node is state.myself and state.settings.refuses_own_marks:
+        raise CommandError("ERR Target node is myself")
     return _primary(node)
 
 

@@ -9,7 +9,7 @@ keys of slot n without further checks.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.cluster import bitmap, wire
 from pyredis_cluster.cluster.blacklist import Blacklist
@@ -19,6 +19,9 @@ from pyredis_cluster.cluster.ready import Connect, Outbox
 from pyredis_cluster.cluster.settings import ClusterSettings
 from pyredis_cluster.cluster.wire import MessageType
 from pyredis_cluster.protocol.slots import SLOT_COUNT, ServedSlots
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cluster.newer.rules import NewerRules
 
 _EPOCH_MASK: Final = 0xFFFF_FFFF_FFFF_FFFF
 
@@ -52,6 +55,8 @@ class ClusterState:
         self.repl_silence_ms = repl_silence_ms
         self._now_ms = now_ms
         self.out = Outbox()
+        self.newer: NewerRules | None = None
+        self.secret = self.random_id().encode() if settings.has_secret else b""
 
         self.nodes: dict[str, KnownNode] = {}
         self.shards: dict[str, list[KnownNode]] = {}
@@ -84,6 +89,8 @@ class ClusterState:
         self.awaited_pongs_until_ms = 0
         self.sent: list[int] = [0] * len(MessageType)
         self.received: list[int] = [0] * len(MessageType)
+        self.sent_bytes: list[int] = [0] * len(MessageType)
+        self.received_bytes: list[int] = [0] * len(MessageType)
         self.links_over_limit = 0
         self.next_random_ping_ms = now_ms()
         self.ticked_ms = now_ms()

@@ -12,6 +12,7 @@ from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.redirect import endpoint
 from pyredis_cluster.cluster.settings import EndpointType
 from pyredis_cluster.cluster.state import ClusterState
+from pyredis_cluster.cluster.wire import Detail
 
 # A dict is a map in RESP3 and a flat array in RESP2.
 Value: TypeAlias = "bytes | int | list[Value] | dict[bytes, Value] | None"
@@ -47,12 +48,17 @@ def slots_reply(
 def shards_reply(state: ClusterState, advertised: AdvertisedAddresses = AS_ANNOUNCED) -> list[Value]:
     """The reply of CLUSTER SHARDS: {slots: [first, last, ...], nodes: [...]} for each shard."""
     reply: list[Value] = []
-    for members in state.shards.values():
+    for shard_id, members in state.shards.items():
         slots: list[Value] = []
-        for run in bitmap.ranges(members[0].slot_owner.slots):
+        # Redis 7.2 shows the slots of the first member, even if that is a failed primary that was replaced.
+        shown = members[0] if state.newer is None else max(members, key=lambda node: node.slot_count)
+        for run in bitmap.ranges(shown.slot_owner.slots):
             slots.extend(run)
         nodes: list[Value] = [_shard_member(state, node, advertised) for node in members]
-        reply.append({b"slots": slots, b"nodes": nodes})
+        shard: dict[bytes, Value] = {b"slots": slots, b"nodes": nodes}
+        if state.settings.shows_shard_id:
+            shard[b"id"] = shard_id.encode("latin-1")
+        reply.append(shard)
     return reply
 
 
@@ -96,6 +102,7 @@ def _node_entry(state: ClusterState, node: KnownNode, advertised: AdvertisedAddr
         further[b"ip"] = advertised.ip(state, node).encode("latin-1")
     if kind is not EndpointType.HOSTNAME and node.hostname:
         further[b"hostname"] = node.hostname.encode("latin-1")
+    further |= _zone(node)
     return [name, advertised.port(state, node, tls=tls), node.node_id.encode("latin-1"), further]
 
 
@@ -103,9 +110,9 @@ def _shard_member(state: ClusterState, node: KnownNode, advertised: AdvertisedAd
     offset = _offset(state, node)
     member: dict[bytes, Value] = {b"id": node.node_id.encode("latin-1")}
     if node.tcp_port:
-        member[b"port"] = advertised.shifted(state, node, node.tcp_port)
+        member[b"port"] = advertised.port(state, node, tls=False)
     if node.tls_port:
-        member[b"tls-port"] = advertised.shifted(state, node, node.tls_port)
+        member[b"tls-port"] = advertised.port(state, node, tls=True)
     member[b"ip"] = advertised.ip(state, node).encode("latin-1")
     member[b"endpoint"] = endpoint(state, node, advertised).encode("latin-1")
     if node.hostname:
@@ -113,7 +120,12 @@ def _shard_member(state: ClusterState, node: KnownNode, advertised: AdvertisedAd
     member[b"role"] = b"replica" if node.is_replica else b"master"
     member[b"replication-offset"] = offset
     member[b"health"] = _health(node, offset)
-    return member
+    return member | _zone(node)
+
+
+def _zone(node: KnownNode) -> dict[bytes, Value]:
+    zone = node.details.get(Detail.ZONE)
+    return {b"availability-zone": zone.encode("latin-1")} if zone else {}
 
 
 def _health(node: KnownNode, offset: int) -> bytes:

@@ -53,7 +53,7 @@ def _refusal(state: ClusterState, sender: KnownNode, request: Header) -> str:
     if not primary.is_failed and not request.message_flags & wire.FORCE_ACK:
         return "its master is up"
     wait_ms = primary.voted_ms + 2 * state.settings.node_timeout_ms - state.now_ms
-    if wait_ms > 0:
+    if wait_ms > 0 and not state.settings.votes_again:
         return f"can't vote about this master before {wait_ms} milliseconds"
     newer = newer_owner(state, bitmap.to_int(request.slots), request.config_epoch)
     if newer is not None:

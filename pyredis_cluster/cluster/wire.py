@@ -29,12 +29,14 @@ flags 2, secondary port 2, reserved 2.
 
 Ping extension: total length 4 (a multiple of 8, these 8 bytes included), type 2, reserved 2, data.
 
+Valkey's light header, 16 bytes, is the start of this one, with port and count 0 and `LIGHT` set in the type.
+
 Source: `cluster.h` of Redis.
 """
 
 from __future__ import annotations
 
-from enum import IntEnum
+from enum import IntEnum, StrEnum
 from struct import Struct
 from typing import Final
 
@@ -48,6 +50,7 @@ NULL_NODE_ID: Final = bytes(NODE_ID_BYTES)
 NO_SLOTS: Final = bytes(SLOT_BITMAP_BYTES)
 
 HEADER: Final = Struct("!4sIHHHHQQq40s2048s40s46sH30sHHHB3s")
+LIGHT_HEADER: Final = Struct("!4sIH2xH2x")
 GOSSIP: Final = Struct("!40sII46sHHHHH")
 EXTENSION: Final = Struct("!IHH")
 FORGOTTEN_NODE: Final = Struct("!40sQ")
@@ -65,11 +68,7 @@ assert MODULE.size == 13
 
 
 class MessageType(IntEnum):
-    """Types of messages.
-
-    Valkey 8.1 and later also have variants with a short header (bit 15 set). They are only sent to nodes that
-    announce support for them, which this node does not.
-    """
+    """Types of messages."""
 
     PING = 0
     PONG = 1
@@ -105,15 +104,40 @@ HEADER_ONLY: Final = frozenset(
     (MessageType.FAILOVER_AUTH_REQUEST, MessageType.FAILOVER_AUTH_ACK, MessageType.MFSTART)
 )
 PUBLISHING: Final = frozenset((MessageType.PUBLISH, MessageType.PUBLISHSHARD))
+LIGHT: Final = 0x8000
+LIGHT_TYPES: Final = frozenset(LIGHT | type_ for type_ in (*PUBLISHING, MessageType.MODULE))
 
 
 class ExtensionType(IntEnum):
-    """Types of ping extensions in Redis 7.2. Extensions of any other type are skipped."""
+    """Types of ping extensions in Redis 7.2. `newer.extensions` describes `NEWER_EXTENSIONS`."""
 
     HOSTNAME = 0
     HUMAN_NODENAME = 1
     FORGOTTEN_NODE = 2
     SHARD_ID = 3
+
+
+NEWER_EXTENSIONS: Final = range(4, 9)
+
+
+class Detail(StrEnum):
+    """What a node of Valkey can announce for clients. The values are the names in nodes.conf."""
+
+    IPV4 = "client-ipv4"
+    IPV6 = "client-ipv6"
+    TCP_PORT = "client-tcp-port"
+    TLS_PORT = "client-tls-port"
+    ZONE = "availability-zone"
+
+    @property
+    def is_port(self) -> bool:
+        """Whether the text of this detail is a port number."""
+        return self.endswith("-port")
+
+    @staticmethod
+    def fits_in_file(text: str) -> bool:
+        """Whether Valkey can read `text` as the value of a field in nodes.conf."""
+        return all("," < letter < "{" and letter not in ";<=>?@[]^\\" for letter in text)
 
 
 # Node flags, as in headers and gossip entries. CLUSTER NODES shows them by name.
@@ -127,6 +151,10 @@ NOADDR: Final = 64
 MEET: Final = 128
 MIGRATE_TO: Final = 256
 NOFAILOVER: Final = 512
+# With these flags, a node of Valkey says what it understands. Valkey 8.0 and later always set the second.
+READS_EXTENSIONS: Final = 1024
+READS_LIGHT_PUBLISH: Final = 2048
+READS_LIGHT_MODULE: Final = 4096
 
 # Flags that gossip may set on another node. MYSELF, HANDSHAKE and MEET only describe the sender's own table,
 # and unknown bits belong to newer servers.

@@ -11,8 +11,10 @@ from pyredis_cluster.protocol.numbers import integer, integer_or_none
 from pyredis_cluster.protocol.reply import OK, Reply, Status
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
-_BUS_PORT_OFFSET = 10000
+BUS_PORT_OFFSET = 10000
 _CHANGES = NO_ASYNC_LOADING | ADMIN | STALE
+SETSLOT_ON_REPLICA = CommandError("ERR Please use SETSLOT only with masters.")
+BAD_SETSLOT = CommandError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
 _BAD_SLOT = CommandError("ERR Invalid or out of range slot")
 
 
@@ -193,7 +195,7 @@ def meet(call: Call, argv: list[bytes]) -> Reply:
     port = integer_or_none(argv[3])
     if port is None:
         raise CommandError(b"ERR Invalid base port specified: " + argv[3])
-    bus_port = integer_or_none(argv[4]) if len(argv) == 5 else port + _BUS_PORT_OFFSET
+    bus_port = integer_or_none(argv[4]) if len(argv) == 5 else port + BUS_PORT_OFFSET
     if bus_port is None:
         raise CommandError(b"ERR Invalid bus port specified: " + argv[4])
     if not node.meet(as_text(argv[2]), port, bus_port):
@@ -256,7 +258,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
     """
     node = cluster_node(call)
     if node.is_replica:
-        raise CommandError("ERR Please use SETSLOT only with masters.")
+        raise SETSLOT_ON_REPLICA
     slot = parse_slot(argv[2])
     match argv[3].lower(), [as_text(argument) for argument in argv[4:]]:
         case b"migrating", [node_id]:
@@ -268,7 +270,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
         case b"node", [node_id]:
             node.assign_slot(slot, node_id)
         case _:
-            raise CommandError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+            raise BAD_SETSLOT
     return OK
 
 

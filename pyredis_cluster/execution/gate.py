@@ -103,6 +103,8 @@ GATE_DEBUG_SYNC = 1 << 27
 
 GATE_UNREAD = 1 << 28
 """The client has left so much output unread that its requests must wait until it reads."""
+GATE_METERED = 1 << 29
+"""Some statistics need to see each command: see `ServerState.set_meter`."""
 
 GATE_HOLD = GATE_BLOCKED | GATE_FROZEN | GATE_CLOSING | GATE_POSTPONED | GATE_SILENCED | GATE_UNREAD
 """While any of these bits is set, the session runs nothing, and its requests wait in `pending`."""
@@ -253,7 +255,10 @@ def _run(session: Session, entry: Entry, argv: list[bytes]) -> tuple[Reply, int]
             tracking.running = outer
     if tracking is not None and session.tracking is not None:
         tracking.remember(session.tracking, entry, argv)
-    return reply, clock_ns() - started_ns + server.slept_ns - slept_ns
+    elapsed_ns = clock_ns() - started_ns + server.slept_ns - slept_ns
+    for meter in server.meters:
+        meter(session, entry, argv, reply, elapsed_ns)
+    return reply, elapsed_ns
 
 
 def call_again(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
@@ -427,7 +432,7 @@ def _redirection_in_slot(
         return None
     assert server.cluster is not None
     writes = WRITE in _flags_of(session, entry, argv)
-    return server.cluster.redirection(session, entry.command.name, slot, keys, writes=writes)
+    return server.cluster.redirection(session, entry.command.name, slot, keys, writes=writes, argv=argv)
 
 
 def key_positions(entry: Entry, argv: list[bytes]) -> list[int]:

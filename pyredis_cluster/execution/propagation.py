@@ -241,6 +241,11 @@ class Propagation:
         """The number of commands that were collected since the last `flush`."""
         return len(self._effects)
 
+    def for_replicas(self) -> list[Request]:
+        """The commands that the next `flush` adds for replicas, except SELECT."""
+        requests = [argv for _, argv in self._effects if type(argv) is not ForFile]
+        return [[b"MULTI"], *requests, [b"EXEC"]] if self.has_several else requests
+
     def restrict(self, start: int, *, to_replicas: bool, to_file: bool) -> None:
         """Limit to whom the collected commands from index `start` on are propagated.
 

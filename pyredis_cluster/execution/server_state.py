@@ -23,6 +23,7 @@ from pyredis_cluster.execution.command import FAST, TOUCHES_ARBITRARY_KEYS, Comm
 from pyredis_cluster.execution.configuration import follow_configuration
 from pyredis_cluster.execution.debug_settings import DebugSettings
 from pyredis_cluster.execution.eviction import Eviction
+from pyredis_cluster.execution.gate import GATE_METERED
 from pyredis_cluster.execution.latency import LatencyMonitor
 from pyredis_cluster.execution.local_expiry import LocalExpiry
 from pyredis_cluster.execution.metrics import Metrics
@@ -44,6 +45,7 @@ from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.expiry_cycle import ExpiryCycle
 from pyredis_cluster.keyspace.keyspace import UNSETTLED, Keyspace
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import DEFAULT, Version, has
 
 if TYPE_CHECKING:
@@ -82,6 +84,9 @@ def _session_class(of: Version) -> type[Session]:
 
     return CountingSession
 
+
+Meter = Callable[[Session, Entry, list[bytes], Reply, int], None]
+"""Gets the client, table entry, request, reply and nanoseconds of a command that has just run."""
 
 NEVER_NS = 2**63 - 1
 """A threshold that no command reaches."""
@@ -146,6 +151,7 @@ class ServerState:
         self.outboxes: dict[Session, None] = {}
         """The sessions with output that was not sent yet."""
         self.gate = 0
+        self.meters: tuple[Meter, ...] = ()
         self.cluster: Cluster | None = None
         self.served_slots: ServedSlots | None = None
         self.faults: Faults | None = None
@@ -269,6 +275,12 @@ class ServerState:
         self.gate = self.gate | bit if on else self.gate & ~bit
         for session in self.sessions.values():
             session.set_gate(bit, on)
+
+    def set_meter(self, meter: Meter, on: bool) -> None:
+        """Start or stop calling `meter` after each command, including those of transactions and scripts."""
+        others = tuple(each for each in self.meters if each != meter)
+        self.meters = (*others, meter) if on else others
+        self.set_gate(GATE_METERED, bool(self.meters))
 
     def observers_changed(self) -> None:
         """Turn reports of changed keys on if WATCH, blocked clients or others now need them, else off."""

@@ -8,6 +8,7 @@ Source: replication.c of Redis 7.2, processClientsWaitingReplicas.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -34,6 +35,8 @@ class Wish:
     """For WAITAOF: whether the replicas must have the changes on disk."""
     locally: bool = False
     """For WAITAOF: whether this server must have the changes on disk, too."""
+    then: Callable[[], Reply] | None = None
+    """For other commands than WAIT: what to do after the wait. It may raise CommandError."""
 
 
 class Waits:
@@ -48,11 +51,13 @@ class Waits:
 
         Otherwise, return NO_REPLY, and reply when there are enough replicas or the timeout ends.
         """
-        server = self._server
         count, is_enough = self._count(wish)
-        if is_enough:
-            return count
-        reply = server.blocking.block(session, session.call.db, [], timeout_ms, count)
+        return count if is_enough else self.block(session, wish, timeout_ms, count)
+
+    def block(self, session: Session, wish: Wish, timeout_ms: int, timeout_reply: Reply) -> Reply:
+        """Block a client until enough replicas have the changes. Returns the same as `Call.block`."""
+        server = self._server
+        reply = server.blocking.block(session, session.call.db, [], timeout_ms, timeout_reply)
         if reply is NO_REPLY and session.blocked is not None:
             self._waiting[session] = (wish, session.blocked)
             if server.replicas is not None:
@@ -85,7 +90,24 @@ class Waits:
                 session.unblock(NO_AOF)
                 continue
             count, is_enough = self._count(wish)
-            blocked.timeout_reply = count
             if is_enough:
                 del self._waiting[session]
-                session.unblock(count)
+            if wish.then is None:
+                blocked.timeout_reply = count
+                if is_enough:
+                    session.unblock(count)
+            elif is_enough:
+                # Not within the request of the replica, which the command may disconnect.
+                server.host.call_later(0, self._finish, session, blocked, wish.then)
+
+    def _finish(self, session: Session, blocked: Blocked, then: Callable[[], Reply]) -> None:
+        if session.blocked is not blocked:
+            return
+        # If the command makes this server a replica, its own client must not be dropped as a waiting one.
+        self._server.blocking.release(session)
+        try:
+            reply = then()
+        except CommandError as error:
+            reply = error
+        if session.blocked is blocked:
+            session.unblock(reply)

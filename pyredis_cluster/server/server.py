@@ -6,6 +6,7 @@ import asyncio
 import random
 import signal
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.commands.registry import commands_for
@@ -41,6 +42,7 @@ from pyredis_cluster.server.system_clock import SystemClock
 from pyredis_cluster.server.tls.tls import Tls
 from pyredis_cluster.server.unsupported import check_supported
 from pyredis_cluster.server.users import load_users
+from pyredis_cluster.version import DEFAULT
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -284,7 +286,12 @@ class Server:
         # Imported here, because other servers start faster without it.
         from pyredis_cluster.server.cluster.driver import ClusterDriver
 
-        self.cluster = ClusterDriver(
+        create: Callable[..., ClusterDriver] = ClusterDriver
+        if self.config.version > DEFAULT:
+            from pyredis_cluster.server.cluster.newer_driver import NewerDriver
+
+            create = partial(NewerDriver, self)
+        self.cluster = create(
             self.state,
             self.log,
             self.wire(BUS),

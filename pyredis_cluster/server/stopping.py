@@ -25,6 +25,8 @@ class Stopping:
         """Callbacks that run when the shutdown is certain, while the sockets are still open."""
         self.on_resume: list[Callable[[], None]] = []
         """Callbacks that run when a shutdown is given up, and the server goes on."""
+        self.on_signal: list[Callable[[tuple[str, ...]], None]] = []
+        """Callbacks that get the words of `shutdown-on-sig…` before a signal starts the shutdown."""
         self.on_kill: list[Callable[[], None]] = []
         """Callbacks that `kill` runs while the sockets are still open."""
         self.is_requested = False
@@ -137,6 +139,8 @@ class Stopping:
             self._postponed_signal = name
             return True
         words = self._server.config.words(f"shutdown-on-{name.lower()}")
+        for callback in self.on_signal:
+            callback(words)
         save = True if "save" in words else False if "nosave" in words else None
         return self.shutdown(save=save, now="now" in words, force="force" in words)
 

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.protocol.errors import CommandError
@@ -36,15 +36,26 @@ class Cluster(Protocol):
         """Id of this node's shard."""
 
     @property
+    def internal_secret(self) -> bytes:
+        """The password with which nodes of Redis 8 log in to each other; empty in other versions."""
+
+    @property
     def is_replica(self) -> bool:
         """Whether this node is a replica."""
 
     def redirection(
-        self, session: Session, name: str, slot: int, keys: list[bytes], *, writes: bool
+        self,
+        session: Session,
+        name: str,
+        slot: int,
+        keys: list[bytes],
+        *,
+        writes: bool,
+        argv: Sequence[bytes] = (),
     ) -> CommandError | None:
         """The MOVED, ASK or other error for the command `name` whose `keys` are all in `slot`.
 
-        None if it may run on this node.
+        None if it may run on this node. Valkey 9 also looks at the databases that the request `argv` names.
         """
 
     def refusal_of_crossing(self, slot: int) -> CommandError:

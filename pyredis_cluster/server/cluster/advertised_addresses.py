@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cluster.advertised_addresses import (
@@ -9,6 +10,7 @@ from pyredis_cluster.cluster.advertised_addresses import (
     AdvertisedAddresses,
     advertised_addresses_via,
 )
+from pyredis_cluster.cluster.wire import Detail
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -17,8 +19,11 @@ if TYPE_CHECKING:
 
 def advertised_addresses(core: ClusterCore, session: Session) -> AdvertisedAddresses:
     """Which node addresses to show to a client. This depends on the address to which it has connected."""
-    rules = core.state.settings.announce_rules
-    if not rules:
+    settings = core.state.settings
+    if not settings.announce_rules and not settings.is_valkey:
         return AS_ANNOUNCED
     via = "" if session.is_unix_socket else session.local_address.rpartition(":")[0].strip("[]")
-    return advertised_addresses_via(rules, via)
+    advertised = advertised_addresses_via(settings.announce_rules, via)
+    if not settings.is_valkey:
+        return advertised
+    return replace(advertised, family=Detail.IPV6 if ":" in via else Detail.IPV4)

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.net.network import Accepting, Wire
 
+_ALL_TYPES = -2
 _LINK_OVERHEAD_BYTES = 48
 """The size of an empty send queue in CLUSTER LINKS."""
 
@@ -238,7 +239,7 @@ class BusLink(asyncio.Protocol):
     def __init__(self, bus: Bus, link_id: int | None = None) -> None:
         self._bus = bus
         self.link_id = link_id
-        self.framer = Framer(bus.core.knows)
+        self.framer = Framer(bus.core.knows, reads_light=bus.core.state.settings.is_valkey)
         self.peer: tuple[str, int] = ("", 0)
         self.local_ip = ""
         self._transport: asyncio.Transport | None = None
@@ -260,10 +261,14 @@ class BusLink(asyncio.Protocol):
         bus.update_time()
         try:
             for message in self.framer.feed(data):
-                if message.header.type == bus.ignored_type:
+                if message.header.type == bus.ignored_type or (
+                    bus.ignored_type == _ALL_TYPES and bus.core.state.settings.is_valkey
+                ):
                     bus.log.warning("Dropping packet that matches debug drop filter")
+                    if bus.core.state.settings.closes_link_on_drop:
+                        self.abort()
                 else:
-                    bus.core.receive(self.link_id, message)
+                    bus.core.receive(self.link_id, message, self.framer.message_bytes)
         except BusProtocolError as error:
             bus.log.warning(f"Dropped a link of the Cluster bus, {self.peer[0]}:{self.peer[1]}: {error}")
             self.abort()

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import admin, slot_migration
@@ -18,6 +18,7 @@ from pyredis_cluster.cluster.false_view import Memory, false_view, memory_of
 from pyredis_cluster.cluster.manual_failover import fail_over
 from pyredis_cluster.cluster.nodes_conf import NodesConfError
 from pyredis_cluster.cluster.ownership import claim_loaded_keys
+from pyredis_cluster.cluster.ready import Ready
 from pyredis_cluster.cluster.redirect import UNBOUND, Query, is_transfer, redirect
 from pyredis_cluster.cluster.sending import broadcast_pong, publish
 from pyredis_cluster.cluster.topology import links
@@ -83,7 +84,6 @@ class ClusterDriver(Cluster):
                 " your Redis port. Your Redis port number must be 55535 or less."
             )
             raise ClusterStartError
-        database = state.keyspace.databases[0]
         try:
             self._file = NodesFile(
                 disk, config.path("cluster-config-file"), config.text("cluster-config-file")
@@ -97,7 +97,7 @@ class ClusterDriver(Cluster):
                 state.random,
                 now_ms=lambda: state.keyspace.now_ms,
                 config=self._file.read(),
-                keys_in_slot=database.count_keys_in_slot,
+                keys_in_slot=state.keyspace.count_keys_in_slot,
                 repl_offset=self._repl_offset,
                 repl_silence_ms=self._repl_silence_ms,
             )
@@ -139,7 +139,7 @@ class ClusterDriver(Cluster):
 
     def data_loaded(self) -> None:
         """Claim the slots of loaded keys if no node owns them, and start the bus and the timer."""
-        slots = self._state.keyspace.databases[0].occupied_slots()
+        slots = self._state.keyspace.occupied_slots()
         claim_loaded_keys(self._cluster, slots)
         self.bus.serve()
         self.flush()
@@ -203,6 +203,10 @@ class ClusterDriver(Cluster):
             bus.disconnect(link_id)
         for request in ready.connects:
             bus.connect(request)
+        self._apply(ready)
+
+    def _apply(self, ready: Ready) -> None:
+        """Deliver published messages, and apply the events to keys and clients."""
         pubsub = self._state.pubsub
         for delivery in ready.deliveries:
             deliver = pubsub.publish_to_shard if delivery.sharded else pubsub.publish
@@ -220,6 +224,8 @@ class ClusterDriver(Cluster):
             self._file.write_prepared()
         except OSError as error:
             self._log.warning(f"Could not save the cluster config file: {error.strerror}")
+            if self.settings.save_behavior == "best-effort" and self._is_started:
+                return
             self._log.warning("Fatal: can't update cluster config file.")
             self.bus.close()
             # No client may get the reply to a change that was not saved.
@@ -281,11 +287,18 @@ class ClusterDriver(Cluster):
         return self.core.served
 
     def redirection(
-        self, session: Session, name: str, slot: int, keys: list[bytes], *, writes: bool
+        self,
+        session: Session,
+        name: str,
+        slot: int,
+        keys: list[bytes],
+        *,
+        writes: bool,
+        argv: Sequence[bytes] = (),
     ) -> CommandError | None:
         if is_transfer(self._cluster, slot, name):
             return None
-        peek = self._state.keyspace.databases[0].peek
+        peek = session.call.db.peek
 
         def count_missing() -> tuple[int, int]:
             missing = sum(peek(key) is None for key in keys)
@@ -301,6 +314,11 @@ class ClusterDriver(Cluster):
             count_missing=count_missing,
             advertised=advertised_addresses(self.core, session),
         )
+        return self._redirect(session, slot, query, argv)
+
+    def _redirect(
+        self, session: Session, slot: int, query: Query, argv: Sequence[bytes]
+    ) -> CommandError | None:
         redirection = redirect(self._cluster, slot, query, tls=session.uses_tls)
         return CommandError(redirection.text) if redirection is not None else None
 
@@ -321,6 +339,10 @@ class ClusterDriver(Cluster):
         return self.core.my_shard_id
 
     @property
+    def internal_secret(self) -> bytes:
+        return self._cluster.secret
+
+    @property
     def is_replica(self) -> bool:
         return self.core.is_replica
 
@@ -332,7 +354,7 @@ class ClusterDriver(Cluster):
         self.flush()
 
     def replicate(self, node_id: str) -> None:
-        has_keys = bool(self._state.keyspace.databases[0].values)
+        has_keys = bool(self._state.keyspace.key_count())
         admin.replicate(self._cluster, node_id, has_keys=has_keys)
         self.flush()
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.settings import ClusterSettings, EndpointType
-from pyredis_cluster.version import version
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -23,6 +24,9 @@ _INTEGERS = {
     "cluster-announce-port": "announce_port",
     "cluster-announce-tls-port": "announce_tls_port",
     "cluster-announce-bus-port": "announce_bus_port",
+    "cluster-blacklist-ttl": "blacklist_ttl_s",
+    "cluster-manual-failover-timeout": "manual_failover_timeout_ms",
+    "cluster-message-gossip-perc": "gossip_percent",
 }
 _FLAGS = {
     "tls-cluster": "tls_cluster",
@@ -37,6 +41,31 @@ _TEXTS = {
     "cluster-announce-ip": "announce_ip",
     "cluster-announce-hostname": "announce_hostname",
     "cluster-announce-human-nodename": "announce_human_nodename",
+    "cluster-config-save-behavior": "save_behavior",
+}
+_DETAILS = {
+    "cluster-announce-client-ipv4": (wire.Detail.IPV4, "valkey-8.0.0"),
+    "cluster-announce-client-ipv6": (wire.Detail.IPV6, "valkey-8.0.0"),
+    "cluster-announce-client-port": (wire.Detail.TCP_PORT, "valkey-9.0.0"),
+    "cluster-announce-client-tls-port": (wire.Detail.TLS_PORT, "valkey-9.0.0"),
+    "availability-zone": (wire.Detail.ZONE, "valkey-9.1.0"),
+}
+"""For each directive: its detail, and the release from which nodes announce it."""
+_SINCE = {
+    "sends_extensions": "7.0.0",
+    "has_secret": "8.0.0",
+    "is_valkey": "valkey-8.0.0",
+    "votes_again": "valkey-8.1.0",
+    "counts_failures": "valkey-9.0.0",
+    "counts_bytes": "valkey-9.1.0",
+    "shows_shard_id": "valkey-9.1.0",
+    "refuses_own_marks": "valkey-9.1.0",
+    "scales_election_delay": "valkey-9.1.0",
+}
+_CAPABILITIES = {
+    wire.READS_LIGHT_PUBLISH: "valkey-8.0.0",
+    wire.READS_LIGHT_MODULE: "valkey-8.1.0",
+    wire.READS_EXTENSIONS: "valkey-9.0.0",
 }
 _ENDPOINT_TYPE = "cluster-preferred-endpoint-type"
 _ANNOUNCE_RULES = "cluster-announce-to-clients"
@@ -45,6 +74,9 @@ _ANNOUNCE_RULES = "cluster-announce-to-clients"
 def cluster_settings(config: Config) -> ClusterSettings:
     """The settings of the cluster logic (`ClusterCore`), from the current `cluster-…` directives."""
     settings = ClusterSettings()
+    for field, since in _SINCE.items():
+        setattr(settings, field, has(config.version, since))
+    settings.capabilities = sum(flag for flag, since in _CAPABILITIES.items() if has(config.version, since))
     _update(config, settings)
     return settings
 
@@ -56,17 +88,25 @@ def watch_cluster_settings(config: Config, settings: ClusterSettings, changed: C
         _update(config, settings)
         changed()
 
-    for name in (*_INTEGERS, *_FLAGS, *_TEXTS, _ENDPOINT_TYPE, _ANNOUNCE_RULES):
+    for name in filter(
+        config.has, (*_INTEGERS, *_FLAGS, *_TEXTS, *_DETAILS, _ENDPOINT_TYPE, _ANNOUNCE_RULES)
+    ):
         config.on_change(name, take_over)
 
 
 def _update(config: Config, settings: ClusterSettings) -> None:
     for name, field in _INTEGERS.items():
-        setattr(settings, field, config.integer(name))
+        if config.has(name):
+            setattr(settings, field, config.integer(name))
     for name, field in _FLAGS.items():
         setattr(settings, field, config.flag(name))
     for name, field in _TEXTS.items():
-        setattr(settings, field, config.text(name))
+        if config.has(name):
+            setattr(settings, field, config.text(name))
     settings.announce_rules = config.announce_rules
     settings.preferred_endpoint_type = EndpointType(config.text(_ENDPOINT_TYPE))
-    settings.sends_extensions = config.version >= version("7.0")
+    settings.details = {
+        detail: config.shown(name).decode("latin-1") if config.value(name) else ""
+        for name, (detail, since) in _DETAILS.items()
+        if has(config.version, since)
+    }

@@ -49,6 +49,7 @@ extensions = st.builds(
     st.lists(st.builds(ForgottenNode, node_ids, u64), max_size=3).map(tuple),
     node_ids,
     st.just(()),
+    st.lists(st.tuples(st.integers(4, 8), st.binary(min_size=8, max_size=8)), max_size=2).map(tuple),
 )
 gossip = st.builds(Gossip, st.lists(gossip_entries, max_size=4).map(tuple), extensions)
 

@@ -1,0 +1,114 @@
+"""Counts time and traffic for each slot while `cluster-slot-stats-enabled` is on (CLUSTER SLOT-STATS)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.config.config import ApplyError
+from pyredis_cluster.execution.gate import key_positions
+from pyredis_cluster.keyspace.memory import key_bytes
+from pyredis_cluster.protocol.command_stream import encode_request, encode_requests
+from pyredis_cluster.protocol.reply import NO_REPLY, Push, Reply, encode
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.version import has
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.execution.table import Entry
+
+_DIRECTIVE = "cluster-slot-stats-enabled"
+_MULTI_BYTES = len(encode_request(b"MULTI"))
+
+
+class SlotStatistics:
+    """The counters of one node. While they are off, requests do not reach this class."""
+
+    def __init__(self, server: ServerState) -> None:
+        self._server = server
+        self._elapsed_ns: Counter[int] = Counter()
+        self._bytes_in: Counter[int] = Counter()
+        self._bytes_out: Counter[int] = Counter()
+        self._transaction_slot: int | None = None
+        """The slot of the requests that the running EXEC has run so far."""
+        # As in Redis, memory is only shown if that was enabled at the start, and ever since.
+        self._enabled = {"mem"} if has(server.version, "8.4.0") else set()
+        if server.config.has(_DIRECTIVE):
+            server.config.on_change(_DIRECTIVE, self._configure)
+            self._configure()
+
+    def _configure(self) -> None:
+        value = self._server.config.value(_DIRECTIVE)
+        if not isinstance(value, tuple):
+            self._enabled = self._enabled | {"cpu", "net"} if value else set()
+        elif "mem" in value and "mem" not in self._enabled:
+            raise ApplyError("memory tracking cannot be enabled at runtime")
+        else:
+            self._enabled = set(value)
+        self._server.set_meter(self._count, bool(self._enabled - {"mem"}))
+
+    def metrics(self) -> dict[bytes, Callable[[int], int]]:
+        """The enabled metrics by name, each as a function of the slot."""
+        metrics: dict[bytes, Callable[[int], int]] = {b"key-count": self._server.keyspace.count_keys_in_slot}
+        if "mem" in self._enabled:
+            metrics[b"memory-bytes"] = self._memory_bytes
+        if "cpu" in self._enabled:
+            metrics[b"cpu-usec"] = lambda slot: self._elapsed_ns[slot] // 1000
+        if "net" in self._enabled:
+            metrics[b"network-bytes-in"] = lambda slot: self._bytes_in[slot]
+            metrics[b"network-bytes-out"] = lambda slot: self._bytes_out[slot]
+        return metrics
+
+    def reset(self, slots: Iterable[int]) -> None:
+        """Set the counters of these slots to zero."""
+        for slot in slots:
+            del self._elapsed_ns[slot], self._bytes_in[slot], self._bytes_out[slot]
+
+    def count_shard_message(self, channel: bytes, message: bytes) -> None:
+        """Count a message that the subscribers of a shard channel on this node have got."""
+        if "net" in self._enabled:
+            subscribers = len(self._server.pubsub.shard_channels.get(channel, ()))
+            size = len(encode(Push([b"smessage", channel, message])))
+            self._bytes_out[key_slot(channel)] += subscribers * size
+
+    def _memory_bytes(self, slot: int) -> int:
+        """The estimated memory of the keys in a slot. O(keys in the slot)."""
+        db = self._server.keyspace.databases[0]
+        return sum(key_bytes(db, key, db.values[key]) for key in db.keys_in_slot(slot, len(db.values)))
+
+    def _count(
+        self, session: Session, entry: Entry, argv: list[bytes], reply: Reply, elapsed_ns: int
+    ) -> None:
+        """Count a command. Time and reply of a script or transaction include those of its commands."""
+        if session.is_script or session.obeys:
+            return
+        is_exec = entry.command.name == "exec"
+        if is_exec:
+            slot, self._transaction_slot = self._transaction_slot, None
+        else:
+            slot = next((key_slot(argv[position]) for position in key_positions(entry, argv)), None)
+        if slot is None:
+            return
+        is_nested = not is_exec and session.transaction is not None and session.transaction.execution
+        if is_nested:
+            self._transaction_slot = slot
+        elif "cpu" in self._enabled:
+            self._elapsed_ns[slot] += elapsed_ns
+        if "net" not in self._enabled or reply is NO_REPLY:
+            return
+        self._bytes_in[slot] += len(encode_requests([argv])) + (_MULTI_BYTES if is_exec else 0)
+        if entry.command.name == "spublish":
+            self.count_shard_message(argv[1], argv[2])
+        if not is_nested:
+            replied = 0 if session.is_silent else len(encode(reply, session.resp))
+            self._bytes_out[slot] += replied + self._replicated_bytes(session, argv)
+
+    def _replicated_bytes(self, session: Session, argv: list[bytes]) -> int:
+        """The bytes that all replicas get for the request that has just run."""
+        replicas, propagation = self._server.replicas, self._server.propagation
+        if not replicas:
+            return 0
+        propagation.collect(session.call.db.index, argv)
+        return len(replicas) * len(encode_requests(propagation.for_replicas()))

@@ -1,0 +1,45 @@
+"""How Valkey 9 looks at a request for a slot that is moving, since its keys can be in several databases.
+
+Source: getNodeByQuery of Valkey.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cluster.redirect import Query
+from pyredis_cluster.execution.gate import key_positions
+from pyredis_cluster.protocol.numbers import integer_or_none
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.session import Session
+
+
+def across_databases(query: Query, session: Session, argv: list[bytes]) -> Query:
+    """`query` with each key looked up in the database that will be selected when its command runs.
+
+    For a transaction, only EXEC knows these databases, so keys are not looked up when a request is queued.
+    """
+    entry = session.server.table.find(argv)
+    assert entry is not None
+    transaction = session.transaction
+    is_exec = entry.command.name == "exec"
+    databases, db = session.call.keyspace.databases, session.call.db
+    exists: list[bool] = []
+    for each, words in transaction.requests if transaction is not None and is_exec else [(entry, argv)]:
+        name = each.command.name
+        if name == "move" or (name == "copy" and _names_other_database(words[3:], db.index)):
+            return query._replace(crosses_databases=True)
+        if name == "select":
+            index = integer_or_none(words[1])
+            db = databases[index] if index is not None and 0 <= index < len(databases) else db
+        elif transaction is None or is_exec:
+            exists += [db.peek(words[position]) is not None for position in key_positions(each, words)]
+    return query._replace(count_missing=lambda: (exists.count(True), exists.count(False)))
+
+
+def _names_other_database(options: list[bytes], selected: int) -> bool:
+    return any(
+        word.lower() == b"db" and integer_or_none(value) != selected for word, value in pairwise(options)
+    )

@@ -1,0 +1,100 @@
+"""The cluster node of a server that emulates Redis 7.4 or later, or Valkey."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from pyredis_cluster.cluster import bitmap, slot_migration
+from pyredis_cluster.cluster.newer import shards
+from pyredis_cluster.cluster.ready import Ready, SlotsReleased
+from pyredis_cluster.cluster.redirect import Query
+from pyredis_cluster.execution.interfaces.newer_cluster import NewerCluster, SlotChange
+from pyredis_cluster.execution.slot_statistics import SlotStatistics
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.replication.primary import ReplicaState
+from pyredis_cluster.server.cluster.databases import across_databases
+from pyredis_cluster.server.cluster.driver import ClusterDriver
+from pyredis_cluster.server.cluster.shutdown import ShutdownModifiers
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.server.server import Server
+
+_ACTIONS: Final = {
+    "migrating": (slot_migration.checked_target, slot_migration.mark_migrating),
+    "importing": (slot_migration.checked_source, slot_migration.mark_importing),
+    "node": (slot_migration.checked_owner, slot_migration.assign),
+}
+"""For each action of SETSLOT that names a node: its check, and its effect."""
+
+
+class NewerDriver(ClusterDriver, NewerCluster):
+    """Adds `NewerCluster` to `ClusterDriver`, which gets the arguments after `server`."""
+
+    def __init__(self, server: Server, *args: Any, **options: Any) -> None:
+        self.slot_statistics = SlotStatistics(server.state)
+        super().__init__(*args, **options)
+        self._shutdown = ShutdownModifiers(server, self._cluster)
+
+    def _apply(self, ready: Ready) -> None:
+        for delivery in ready.deliveries:
+            if delivery.sharded:
+                self.slot_statistics.count_shard_message(delivery.channel, delivery.message)
+        for event in ready.events:
+            if isinstance(event, SlotsReleased):
+                self.slot_statistics.reset(event.slots)
+        super()._apply(ready)
+
+    def _redirect(
+        self, session: Session, slot: int, query: Query, argv: Sequence[bytes]
+    ) -> CommandError | None:
+        is_open = slot in self._cluster.migrating_to or slot in self._cluster.importing_from
+        if is_open and argv and self._state.config.has("cluster-databases"):
+            query = across_databases(query, session, list(argv))
+        return super()._redirect(session, slot, query, argv)
+
+    def shard_slots(self) -> list[tuple[int, int]]:
+        return list(bitmap.ranges(self._cluster.myself.slot_owner.slots))
+
+    def check_slot_change(self, change: SlotChange) -> None:
+        if change.action in _ACTIONS:
+            check, _ = _ACTIONS[change.action]
+            check(self._cluster, change.slot, change.node_id)
+
+    def change_slot(self, change: SlotChange) -> None:
+        # A replica may get another primary by this, but must not close the link that it is reading from.
+        flush = self._flush_soon if self.is_replica else self.flush
+        if change.action in _ACTIONS:
+            _, apply = _ACTIONS[change.action]
+            apply(self._cluster, change.slot, change.node_id)
+        else:
+            slot_migration.mark_stable(self._cluster, change.slot)
+        flush()
+
+    def count_sharing_replicas(self) -> int:
+        if not self._cluster.myself.replicas or self.is_replica:
+            return 0
+        replicas = self._state.replicas or ()
+        return sum(each.state is ReplicaState.ONLINE and each.version >= (8,) for each in replicas)
+
+    def leave_shard(self) -> None:
+        shards.leave_shard(self._cluster)
+        self.flush()
+        # Without this, the AOF would bring the keys back.
+        self._state.propagation.replace(0, [b"FLUSHALL"])
+
+    def plan_shutdown(self, modifiers: Collection[str]) -> None:
+        self._shutdown.plan(modifiers)
+
+    def reset_statistics(self) -> None:
+        self.slot_statistics.reset(range(SLOT_COUNT))
+        if self.settings.counts_bytes:
+            cluster = self._cluster
+            for counts in (cluster.sent, cluster.received, cluster.sent_bytes, cluster.received_bytes):
+                counts[:] = [0] * len(counts)
+            cluster.links_over_limit = 0
+
+    def set_debug_switch(self, name: str, on: bool) -> None:
+        setattr(self.settings, name, on)
