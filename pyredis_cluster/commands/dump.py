@@ -13,7 +13,7 @@ from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.keyspace import ACCESS_CLOCK_MASK, Keyspace
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.persistence.rdb.dump import dump_payload, restore_payload
+from pyredis_cluster.persistence.rdb.dump import accepted_versions, dump_payload, restore_payload
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -131,6 +131,7 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     value = restore_payload(
         argv[3],
         keyspace.limits,
+        versions=accepted_versions(call.server.config),
         now_ms=keyspace.drops_fields_before_ms,
         check_crc=call.server.debug.checks_checksums,
         log=call.server.host.log.verbose,

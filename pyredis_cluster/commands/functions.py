@@ -19,7 +19,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import ALLOW_BUSY, DENYOOM, LOADING, NOSCRIPT, STALE, WRITE
 from pyredis_cluster.execution.help import help_lines
 from pyredis_cluster.execution.keyspec import ACCESS, RO, RW, UPDATE, KeyCount
-from pyredis_cluster.persistence.rdb.dump import dump_functions, restore_functions
+from pyredis_cluster.persistence.rdb.dump import accepted_versions, dump_functions, restore_functions
 from pyredis_cluster.protocol.errors import CommandError, subcommand_syntax
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.protocol.reply import OK, Reply, SetReply, Status
@@ -219,7 +219,8 @@ def function_restore(call: Call, argv: list[bytes]) -> Reply:
     policy = argv[3].lower() if len(argv) == 4 else b"append"
     if policy not in (b"append", b"replace", b"flush"):
         raise _BAD_POLICY
-    scripting_of(call.server).functions.restore(restore_functions(argv[2]), policy=policy)
+    functions = scripting_of(call.server).functions
+    functions.restore(restore_functions(argv[2], accepted_versions(call.server.config)), policy=policy)
     call.keyspace.dirty += 1
     return OK
 

@@ -15,8 +15,8 @@ Source: createDumpPayload and verifyDumpPayload of Redis 7.2.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Final
+from collections.abc import Callable, Container, Iterable
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.value import Value
@@ -28,12 +28,16 @@ from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.persistence.rdb.strings import read_string
 from pyredis_cluster.persistence.rdb.values import load_value
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.version import has
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
 
 _OLDEST_VERSION: Final = 9
 _VERSION_OF_TYPE = {
     opcodes.TYPE_STREAM_LISTPACKS_2: 10,
     opcodes.TYPE_STREAM_LISTPACKS_3: 11,
-    opcodes.TYPE_STREAM_LISTPACKS_4: 13,
+    opcodes.TYPE_STREAM_LISTPACKS_4: opcodes.REDIS_8_6_VERSION,
     opcodes.TYPE_HASH_2: opcodes.VALKEY_VERSION,
     opcodes.TYPE_HASH_METADATA: opcodes.NEWEST_REDIS_VERSION,
     opcodes.TYPE_HASH_LISTPACK_EX: opcodes.NEWEST_REDIS_VERSION,
@@ -41,6 +45,11 @@ _VERSION_OF_TYPE = {
 _VERSION_BYTES = 2
 FUNCTIONS_VERSION: Final = 10
 _FOOTER_BYTES = _VERSION_BYTES + opcodes.CHECKSUM_BYTES
+
+_OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
+_OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
+_USUAL: Final = _OF_VALKEY_9 | {0, opcodes.NEWEST_REDIS_VERSION}
+_OF_REDIS_8_6: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
 
 _WRONG_FOOTER = CommandError("ERR DUMP payload version or checksum are wrong")
 _BAD_FORMAT = CommandError("ERR Bad data format")
@@ -61,7 +70,16 @@ def _with_footer(data: bytes, version: int) -> bytes:
     return data + crc64(data).to_bytes(opcodes.CHECKSUM_BYTES, "little")
 
 
-def _checked_version(payload: bytes, *, check_crc: bool = True) -> int:
+def accepted_versions(config: Config) -> Container[int]:
+    """The RDB versions of the payloads that a server with this configuration accepts."""
+    if not config.has("rdb-version-check"):
+        return _OF_REDIS_8_6 if config.version >= (8, 6) else _USUAL
+    if config.text("rdb-version-check") == "relaxed":
+        return range(1, 1 << 8 * _VERSION_BYTES)
+    return _OF_VALKEY_9 if has(config.version, "valkey-9.0.0") else _OF_VALKEY_8
+
+
+def _checked_version(payload: bytes, versions: Container[int], *, check_crc: bool = True) -> int:
     """The RDB version of a payload.
 
     Raises CommandError if the payload is too short, corrupted, or from a newer server.
@@ -70,7 +88,7 @@ def _checked_version(payload: bytes, *, check_crc: bool = True) -> int:
         raise _WRONG_FOOTER
     version = int.from_bytes(payload[-_FOOTER_BYTES : -opcodes.CHECKSUM_BYTES], "little")
     checksum = int.from_bytes(payload[-opcodes.CHECKSUM_BYTES :], "little")
-    if not (version <= opcodes.REDIS_8_6_VERSION or version == opcodes.VALKEY_VERSION):
+    if version not in versions:
         raise _WRONG_FOOTER
     if check_crc and crc64(memoryview(payload)[: -opcodes.CHECKSUM_BYTES]) != checksum:
         raise _WRONG_FOOTER
@@ -81,16 +99,17 @@ def restore_payload(
     payload: bytes,
     limits: EncodingLimits,
     *,
+    versions: Container[int] = _USUAL,
     now_ms: int = 0,
     check_crc: bool = True,
     log: Callable[[str], None] | None = None,
 ) -> Value:
-    """The value in a payload from any server up to Redis 8.6 or Valkey 9. O(n).
+    """The value in a payload of one of the RDB `versions`. O(n).
 
     Fields of a hash that have expired at `now_ms` are dropped. Raises CommandError if the payload is
     incomplete, corrupted, or from a newer server; `log` is called with the cause of `Bad data format`.
     """
-    version = _checked_version(payload, check_crc=check_crc)
+    version = _checked_version(payload, versions, check_crc=check_crc)
     try:
         # Pass the whole payload. As in Redis, the value may even end within the version and checksum that
         # follow it, and unused bytes are ignored.
@@ -109,12 +128,12 @@ def dump_functions(codes: Iterable[bytes], *, compress: bool = True) -> bytes:
     return _with_footer(data, FUNCTIONS_VERSION)
 
 
-def restore_functions(payload: bytes) -> list[bytes]:
+def restore_functions(payload: bytes, versions: Container[int] = _USUAL) -> list[bytes]:
     """The sources of the function libraries in a payload. O(n).
 
     Raises CommandError if the payload is incomplete, corrupted, or from a newer server.
     """
-    _checked_version(payload)
+    _checked_version(payload, versions)
     codes = []
     position, end = 0, len(payload) - _FOOTER_BYTES
     while position < end:

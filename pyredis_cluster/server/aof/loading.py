@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.storage.loading import Done
 
 _SESSION_ID: Final = 2**64 - 1
+_CORRUPT_TAIL = "aof-load-corrupt-tail-max-size"
 _ERROR_TEXT_CHARACTERS: Final = 4096
 
 
@@ -218,7 +219,8 @@ class _FileLoading:
         try:
             requests = reader.read(budget)
         except AofFormatError:
-            self._refuse_format(reader.valid_up_to)
+            self._drop_corrupt_tail(reader)
+            return False
         if requests:
             self._run(requests)
             return False
@@ -316,9 +318,33 @@ class _FileLoading:
             f'python -c "import os; os.truncate({path!r}, {size})"'
         )
 
-    def _refuse_format(self, valid_up_to: int) -> None:
-        self._log.warning(self._bad_format(valid_up_to))
+    def _drop_corrupt_tail(self, reader: CommandReader) -> None:
+        """Remove the damaged end of the last file, or raise StartError.
+
+        The end is only removed if it is smaller than `aof-load-corrupt-tail-max-size`.
+        """
+        config, log, size = self._server.config, self._log, reader.valid_up_to
+        tail_bytes = self.size - size
+        if self._is_last and config.has(_CORRUPT_TAIL) and tail_bytes < config.integer(_CORRUPT_TAIL):
+            log.warning("!!! Warning: corrupt AOF file tail!!!")
+            log.warning(f"!!! Truncating the AOF {self._name} at offset {size} (remaining {tail_bytes}) !!!")
+            if self._truncate(size, _CORRUPT_TAIL):
+                # The commands just before the damage were parsed, but have not run yet.
+                self._commands = CommandReader(self._data[:size], min(reader.position, size))
+                return
+        log.warning(self._bad_format(size))
         raise StartError
+
+    def _truncate(self, size: int, directive: str) -> bool:
+        """Shorten the file, as `directive` allows. Return False for an error, which is logged."""
+        try:
+            self._server.disk.truncate(self._directory.path(self._name), size)
+        except OSError as error:
+            self._log.warning(f"Error truncating the AOF file {self._name}: {reason(error)}")
+            return False
+        self._log.warning(f"AOF {self._name} loaded anyway because {directive} is enabled")
+        self.size = size
+        return True
 
     def _cut(self, reader: CommandReader) -> None:
         """Handle an incomplete file: remove its unfinished end, or raise StartError.
@@ -334,13 +360,7 @@ class _FileLoading:
                 log.warning("Fatal error: the truncated file is not the last file. Restore it from a backup.")
                 raise StartError
             log.warning(f"!!! Truncating the AOF {name} at offset {size} !!!")
-            try:
-                self._server.disk.truncate(self._directory.path(name), size)
-            except OSError as error:
-                log.warning(f"Error truncating the AOF file {name}: {reason(error)}")
-            else:
-                log.warning(f"AOF {name} loaded anyway because aof-load-truncated is enabled")
-                self.size = size
+            if self._truncate(size, "aof-load-truncated"):
                 return
         text = f"Unexpected end of file reading the append only file {name} at offset {size}"
         if self._is_last:

@@ -16,7 +16,7 @@ from pyredis_cluster.commands.stream_trim import TrimOptions
 from pyredis_cluster.commands.streams import TRIMMING, xadd, xtrim
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.keyspace.types.stream import Stream
-from pyredis_cluster.keyspace.types.stream_id import StreamId
+from pyredis_cluster.keyspace.types.stream_id import MAX_ID, StreamId, id_text, next_id
 
 streams = Additions("stream")
 
@@ -31,6 +31,7 @@ class PolicyOptions(TrimOptions):
     """The options for trimming, with a policy. With DELREF or ACKED, `~` only limits the work."""
 
     _policy: Policy | None = None
+    _last_removed: StreamId | None = None
 
     def take(self, argv: list[bytes], at: int) -> int:
         """Read the option at index `at`. Returns the index after it, or `at` if there is no option."""
@@ -39,6 +40,15 @@ class PolicyOptions(TrimOptions):
             self._policy = POLICIES[word]
             return at + 1
         return super().take(argv, at)
+
+    def make_exact(self, argv: list[bytes], stream: Stream) -> None:
+        """Change the XADD or XTRIM in `argv`, so that replicas remove exactly the entries removed here."""
+        super().make_exact(argv, stream)
+        last = self._last_removed
+        if last is not None and last < MAX_ID and (self.min_id is not None or self._policy is Policy.ACKED):
+            # Redis sends the length or the first id. With these, a replica can remove too few entries.
+            argv[self.threshold_at - 2] = b"MINID"
+            argv[self.threshold_at] = id_text(next_id(last))
 
     def _remove(self, stream: Stream, limit: int) -> int:
         if self._policy in (None, Policy.KEEPREF):
@@ -50,6 +60,7 @@ class PolicyOptions(TrimOptions):
         for node in stream.nodes.copy():
             if limit and removed + node.live_count > limit:
                 break
+            # Like Redis, end in the node that has the threshold, even if ACKED keeps entries before it.
             is_last = not self._is_surplus(node.id_at(len(node) - 1), stream.length - node.live_count)
             for entry_id in node.ids(node.live_places(0, len(node))):
                 if not self._is_surplus(entry_id, stream.length - 1):
@@ -59,6 +70,7 @@ class PolicyOptions(TrimOptions):
                 elif is_referenced(stream, entry_id):
                     continue
                 stream.trim_entry(entry_id)
+                self._last_removed = entry_id
                 removed += 1
             if is_last:
                 break

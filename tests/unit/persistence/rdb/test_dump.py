@@ -70,7 +70,7 @@ def test_versions_that_are_read(version: int) -> None:
     assert value.data == b"v"
 
 
-@pytest.mark.parametrize("version", [14, 79, 81, 65535])
+@pytest.mark.parametrize("version", [13, 79, 81, 65535])
 def test_versions_that_are_not_known(version: int) -> None:
     assert error(payload(b"\0\x01v", version)) == b"ERR DUMP payload version or checksum are wrong"
 
