@@ -17,7 +17,7 @@ from pyredis_cluster.execution.command import Command
 from pyredis_cluster.execution.interfaces.sentinel import sentinel_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import DEFAULT
+from pyredis_cluster.version import DEFAULT, Version, is_valkey
 
 EXTENSIONS: Final = (sentinel_changes, sentinel_views)
 """Modules that add subcommands. They only need to be imported."""
@@ -28,7 +28,8 @@ _SHARED: Final = (
     *(b"acl", b"auth", b"client", b"command", b"hello", b"ping", b"shutdown"),
     *(b"psubscribe", b"punsubscribe", b"subscribe", b"unsubscribe"),
 )
-_CLIENT_NO_TOUCH: Final = b"no-touch"
+_ONLY_WITH_DATA: Final = (b"no-touch", b"capa", b"import-source")
+"""Subcommands of CLIENT that a sentinel lacks."""
 _SECTIONS: Final = ("Server", "Clients", "Stats", "CPU")
 _ALL_SECTIONS: Final = frozenset((*(title.lower() for title in _SECTIONS), "sentinel"))
 _GROUPS: Final = frozenset(("default", "all", "everything"))
@@ -80,14 +81,18 @@ def publish(call: Call, argv: list[bytes]) -> Reply:
     return 1
 
 
-def sentinel_commands(commands: Mapping[bytes, Command]) -> dict[bytes, Command]:
+def sentinel_commands(commands: Mapping[bytes, Command], of: Version = DEFAULT) -> dict[bytes, Command]:
     """The commands of a sentinel. Those that it shares with other servers are taken from `commands`."""
     table = {name: commands[name] for name in _SHARED}
     client = table[b"client"]
-    subcommands = {name: each for name, each in client.subcommands.items() if name != _CLIENT_NO_TOUCH}
+    subcommands = {name: each for name, each in client.subcommands.items() if name not in _ONLY_WITH_DATA}
     table[b"client"] = replace(client, subcommands=subcommands)
     for name, handler in ((b"info", info), (b"role", role), (b"publish", publish)):
         table[name] = replace(commands[name], handler=handler, former=[])
+    if is_valkey(of):
+        from pyredis_cluster.commands.sentinel_valkey import valkey_sentinel
+
+        return table | valkey_sentinel(of)
     return table | sentinel.commands
 
 

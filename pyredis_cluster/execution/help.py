@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.command import Handler
@@ -21,6 +21,21 @@ def with_help(after: str, added: str) -> Callable[[Handler], Handler]:
             lines = handler(call, argv)
             place = lines.index(Status(after.encode())) + 1
             return [*lines[:place], *new, *lines[place:]]
+
+        return run
+
+    return wrap
+
+
+def with_help_changed(replacements: Mapping[str, str]) -> Callable[[Handler], Handler]:
+    """Make a wrapper for handlers of HELP that replaces parts of the text, which may span lines."""
+
+    def wrap(handler: Handler) -> Handler:
+        def run(call: Call, argv: list[bytes]) -> Reply:
+            text = b"\n".join(line.text for line in handler(call, argv))
+            for old, new in replacements.items():
+                text = text.replace(old.encode(), new.encode())
+            return [Status(line) for line in text.split(b"\n")]
 
         return run
 

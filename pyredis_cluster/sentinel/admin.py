@@ -11,8 +11,14 @@ from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.protocol.numbers import integer, integer_or_none
 from pyredis_cluster.protocol.reply import OK
 from pyredis_cluster.sentinel import failover, links, tables
+from pyredis_cluster.sentinel.down import ask_others
 from pyredis_cluster.sentinel.events import emit
-from pyredis_cluster.sentinel.instance import FAILOVER_IN_PROGRESS, FORCE_FAILOVER, Master
+from pyredis_cluster.sentinel.instance import (
+    COORDINATED_FAILOVER,
+    FAILOVER_IN_PROGRESS,
+    FORCE_FAILOVER,
+    Master,
+)
 from pyredis_cluster.sentinel.periods import Periods
 from pyredis_cluster.sentinel.state import (
     CRASH_AFTER_ELECTION,
@@ -76,9 +82,11 @@ def reset(state: SentinelState, pattern: bytes) -> int:
     return len(masters)
 
 
-def fail_over(state: SentinelState, name: bytes) -> None:
-    """Start a failover without asking other sentinels (SENTINEL FAILOVER). Raises CommandError."""
+def fail_over(state: SentinelState, name: bytes, *, is_coordinated: bool = False) -> None:
+    """Start a failover (SENTINEL FAILOVER). Only a coordinated one needs votes. Raises CommandError."""
     master = find_master(state, name)
+    if is_coordinated and master.is_handing_over is None:
+        raise CommandError("NOGOODPRIMARY Primary does not support FAILOVER command")
     if master.flags & FAILOVER_IN_PROGRESS:
         raise CommandError("INPROG Failover already in progress")
     if failover.select_replica(state, master) is None:
@@ -86,7 +94,9 @@ def fail_over(state: SentinelState, name: bytes) -> None:
     text = master.name.decode("utf-8", "replace")
     state.log("notice", f"Executing user requested FAILOVER of '{text}'")
     failover.start(state, master)
-    master.flags |= FORCE_FAILOVER
+    master.flags |= COORDINATED_FAILOVER if is_coordinated else FORCE_FAILOVER
+    if is_coordinated:
+        ask_others(state, master, at_once=True)
 
 
 def set_options(state: SentinelState, name: bytes, words: Sequence[bytes]) -> None:
@@ -98,7 +108,7 @@ def set_options(state: SentinelState, name: bytes, words: Sequence[bytes]) -> No
     rest = list(words)
     while rest:
         option = rest.pop(0)
-        count, change = _OPTIONS.get(option.lower(), (0, None))
+        count, change = _OPTIONS.get(state.settings.option_name(option), (0, None))
         if change is None or len(rest) < count:
             message = b"ERR Unknown option or number of arguments for SENTINEL SET '%b'"
             raise CommandError(message % option)

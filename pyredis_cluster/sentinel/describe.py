@@ -10,6 +10,7 @@ from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Status
 from pyredis_cluster.sentinel.admin import find_master
 from pyredis_cluster.sentinel.instance import (
+    COORDINATED_FAILOVER,
     DOWN,
     FAILOVER_IN_PROGRESS,
     FORCE_FAILOVER,
@@ -43,6 +44,7 @@ _FLAGS_AFTER_LINK = (
     (RECONF_INPROG, b"reconf_inprog"),
     (RECONF_DONE, b"reconf_done"),
     (FORCE_FAILOVER, b"force_failover"),
+    (COORDINATED_FAILOVER, b"coordinated_failover"),
     (SCRIPT_KILL_SENT, b"script_kill_sent"),
     (MASTER_REBOOT, b"master_reboot"),
 )

@@ -75,7 +75,7 @@ def load(state: SentinelState, lines: Sequence[SentinelLine]) -> None:
     """
     for line in sorted(lines, key=_turn):
         name, *words = line.words
-        directive = _DIRECTIVES.get(name.lower())
+        directive = _DIRECTIVES.get(state.settings.option_name(name))
         if directive is None or len(words) not in directive.counts:
             raise DirectiveError("Unrecognized sentinel configuration statement.", line)
         try:

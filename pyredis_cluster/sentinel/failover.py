@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyredis_cluster.sentinel.events import emit, tell
 from pyredis_cluster.sentinel.hello import hurry_hellos
 from pyredis_cluster.sentinel.instance import (
+    COORDINATED_FAILOVER,
     DOWN,
     FAILOVER_IN_PROGRESS,
     FORCE_FAILOVER,
@@ -19,12 +20,18 @@ from pyredis_cluster.sentinel.instance import (
     Replica,
 )
 from pyredis_cluster.sentinel.ready import Exit
-from pyredis_cluster.sentinel.reconfigure import call_reconfig_script, send_replicaof
+from pyredis_cluster.sentinel.reconfigure import (
+    call_reconfig_script,
+    release_clients,
+    send_failover,
+    send_replicaof,
+)
 from pyredis_cluster.sentinel.state import CRASH_AFTER_ELECTION, CRASH_AFTER_PROMOTION, SentinelState
 from pyredis_cluster.sentinel.tables import switch_master
 from pyredis_cluster.sentinel.voting import leader, tell_epoch
 
 _CRASH_EXIT_CODE = 99
+_LEAST_HANDOVER_MS = 1000
 
 
 def start_if_needed(state: SentinelState, master: Master) -> bool:
@@ -74,6 +81,9 @@ def promoted(state: SentinelState, replica: Replica) -> None:
     _enter(state, master, FailoverState.RECONF_REPLICAS)
     emit(state, "warning", b"+promoted-slave", replica)
     _crash_if_asked(state, CRASH_AFTER_PROMOTION)
+    if master.flags & COORDINATED_FAILOVER:
+        release_clients(state, master)
+        release_clients(state, replica)
     emit(state, "warning", b"+failover-state-reconf-slaves", master)
     call_reconfig_script(state, master, b"leader", master.address, replica.address)
     hurry_hellos(state, master)
@@ -155,11 +165,23 @@ def _select(state: SentinelState, master: Master) -> None:
 
 def _promote(state: SentinelState, master: Master) -> None:
     replica = master.promoted
-    if replica is None or replica.link.is_disconnected or not send_replicaof(state, replica, None):
+    if replica is not None and master.flags & COORDINATED_FAILOVER:
+        if not _hand_over(state, master, replica):
+            return
+    elif replica is None or replica.link.is_disconnected or not send_replicaof(state, replica, None):
         _abort_if_late(state, master)
         return
     emit(state, "notice", b"+failover-state-wait-promotion", replica)
     _enter(state, master, FailoverState.WAIT_PROMOTION)
+
+
+def _hand_over(state: SentinelState, master: Master, replica: Replica) -> bool:
+    """Tell the master to give its role to `replica`. Returns whether that was sent. Aborts if it is late."""
+    left_ms = master.failover_timeout_ms - (state.now_ms - master.failover_state_change_ms)
+    if left_ms < _LEAST_HANDOVER_MS:
+        _abort(state, master, b"-failover-abort-master-timeout")
+        return False
+    return not master.link.is_disconnected and send_failover(state, master, replica.address, left_ms)
 
 
 def _abort_if_late(state: SentinelState, master: Master) -> None:
@@ -237,7 +259,7 @@ def _abort(state: SentinelState, master: Master, type: bytes) -> None:
     Source: sentinelAbortFailover.
     """
     emit(state, "warning", type, master)
-    master.flags &= ~(FAILOVER_IN_PROGRESS | FORCE_FAILOVER)
+    master.flags &= ~(FAILOVER_IN_PROGRESS | FORCE_FAILOVER | COORDINATED_FAILOVER)
     _enter(state, master, FailoverState.NONE)
     if master.promoted is not None:
         master.promoted.flags &= ~PROMOTED

@@ -23,6 +23,7 @@ from pyredis_cluster.sentinel.instance import (
 from pyredis_cluster.sentinel.numbers import atoi, strtoll, strtoull
 from pyredis_cluster.sentinel.reconfigure import send_replicaof
 from pyredis_cluster.sentinel.state import BadInstanceError, SentinelState
+from pyredis_cluster.version import has
 
 _RUN_ID_BYTES: Final = 40
 _STRAY_PUBLISH_PERIODS: Final = 4
@@ -48,6 +49,8 @@ def take_info(state: SentinelState, instance: DataInstance, info: bytes) -> None
             _note_run_id(state, instance, line[7 : 7 + _RUN_ID_BYTES])
         elif line.startswith(b"master_link_down_since_seconds:") and len(line) > 31:
             instance.master_link_down_ms = strtoll(line[31:]) * 1000
+        elif line.startswith(b"master_failover_state:") and has(state.settings.version, "valkey-9.0.0"):
+            instance.is_handing_over = not line.endswith(b":no-failover")
         elif isinstance(instance, Master) and line.startswith(b"slave") and line[5:6].isdigit():
             _discover(state, instance, line)
         elif role == "slave":
@@ -145,11 +148,11 @@ def _see_master(state: SentinelState, replica: Replica) -> None:
 
 
 def _see_replica(state: SentinelState, replica: Replica) -> None:
-    """Correct a replica that follows the wrong master.
+    """Correct a replica that follows the wrong master, or is stuck in its command FAILOVER.
 
     During a failover, also record whether the replica already follows the new master.
     """
-    if not _follows(state, replica, replica.master):
+    if not _follows(state, replica, replica.master) or replica.is_handing_over:
         wait_ms = replica.master.failover_timeout_ms
         if (
             _is_sane(state, replica.master)

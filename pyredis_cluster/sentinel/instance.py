@@ -35,6 +35,9 @@ SCRIPT_KILL_SENT: Final = 1 << 9
 MASTER_REBOOT: Final = 1 << 10
 """The master has restarted and not answered a PING since."""
 
+COORDINATED_FAILOVER: Final = 1 << 11
+"""The master itself hands over its role, by the command FAILOVER (Valkey 9)."""
+
 DOWN: Final = S_DOWN | O_DOWN
 
 Role: TypeAlias = Literal["master", "slave", ""]
@@ -154,6 +157,8 @@ class DataInstance(Instance):
         self.info_ms = 0
         self.role_reported: Role = self.role
         self.role_reported_ms = now_ms
+        self.is_handing_over: bool | None = None
+        """Whether INFO shows that its command FAILOVER is running. None if unknown, and before Valkey 9."""
         # The following values come from INFO of a replica.
         self.master_host: bytes | None = None
         self.master_port = 0

@@ -9,6 +9,7 @@ from pyredis_cluster.sentinel.down import take_opinion
 from pyredis_cluster.sentinel.hello import receive_message, send_hello
 from pyredis_cluster.sentinel.info import take_info
 from pyredis_cluster.sentinel.instance import (
+    COORDINATED_FAILOVER,
     FAILOVER_IN_PROGRESS,
     MASTER_REBOOT,
     O_DOWN,
@@ -16,6 +17,7 @@ from pyredis_cluster.sentinel.instance import (
     SCRIPT_KILL_SENT,
     Connection,
     DataInstance,
+    FailoverState,
     Instance,
     Link,
     OtherSentinel,
@@ -42,8 +44,15 @@ def ask(state: SentinelState, instance: Instance) -> None:
     ping_ms = min(instance.down_after_ms, state.periods.ping_period_ms)
     if now_ms - link.last_pong_ms > ping_ms and now_ms - link.last_ping_ms > ping_ms // 2:
         links.ping(state, instance)
-    if now_ms - instance.last_publish_ms > state.periods.publish_period_ms:
+    if now_ms - instance.last_publish_ms > state.periods.publish_period_ms and not _pauses_writes(instance):
         send_hello(state, instance)
+
+
+def _pauses_writes(instance: Instance) -> bool:
+    """Whether PUBLISH would wait for the end of a failover, and so hold up all later requests."""
+    if instance.flags & COORDINATED_FAILOVER:
+        return instance.master.failover_state <= FailoverState.WAIT_PROMOTION
+    return isinstance(instance, DataInstance) and bool(instance.is_handing_over)
 
 
 def _info_period_ms(state: SentinelState, instance: DataInstance) -> int:

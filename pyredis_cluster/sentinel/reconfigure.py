@@ -7,6 +7,12 @@ from pyredis_cluster.sentinel.instance import Address, DataInstance, Master
 from pyredis_cluster.sentinel.scripts import schedule
 from pyredis_cluster.sentinel.state import SentinelState
 
+_SAVE_AND_DISCONNECT = (
+    (b"CONFIG", b"REWRITE"),
+    (b"CLIENT", b"KILL", b"TYPE", b"normal"),
+    (b"CLIENT", b"KILL", b"TYPE", b"pubsub"),
+)
+
 
 def send_replicaof(state: SentinelState, instance: DataInstance, address: Address | None) -> bool:
     """Have `instance` replicate `address`, or become a master if that is None, and save its configuration.
@@ -16,17 +22,30 @@ def send_replicaof(state: SentinelState, instance: DataInstance, address: Addres
     connection.
     Source: sentinelSendSlaveOf.
     """
+    target = (b"NO", b"ONE") if address is None else (state.announced(address), b"%d" % address.port)
+    abort = [(b"FAILOVER", b"ABORT")] if instance.is_handing_over else []
+    return _send_together(state, instance, *abort, (b"SLAVEOF", *target), *_SAVE_AND_DISCONNECT)
+
+
+def send_failover(state: SentinelState, master: Master, address: Address, timeout_ms: int) -> bool:
+    """Have `master` hand its role over to the replica at `address`. Returns False without a connection.
+
+    Its clients cannot write until `release_clients`, or for `timeout_ms` at most.
+    """
+    timeout = b"%d" % timeout_ms
+    failover = (b"FAILOVER", b"TO", state.announced(address), b"%d" % address.port, b"TIMEOUT", timeout)
+    return _send_together(state, master, (b"CLIENT", b"PAUSE", timeout, b"WRITE"), failover)
+
+
+def release_clients(state: SentinelState, instance: DataInstance) -> None:
+    """After `send_failover` has succeeded, have `instance` save its new role and disconnect its clients."""
+    _send_together(state, instance, *_SAVE_AND_DISCONNECT, (b"CLIENT", b"UNPAUSE"))
+
+
+def _send_together(state: SentinelState, instance: DataInstance, *requests: tuple[bytes, ...]) -> bool:
     if instance.link.command is None:
         return False
-    target = (b"NO", b"ONE") if address is None else (state.announced(address), b"%d" % address.port)
-    for argv in (
-        (b"MULTI",),
-        (b"SLAVEOF", *target),
-        (b"CONFIG", b"REWRITE"),
-        (b"CLIENT", b"KILL", b"TYPE", b"normal"),
-        (b"CLIENT", b"KILL", b"TYPE", b"pubsub"),
-        (b"EXEC",),
-    ):
+    for argv in ((b"MULTI",), *requests, (b"EXEC",)):
         links.send(state, instance, "nothing", *argv)
     return True
 

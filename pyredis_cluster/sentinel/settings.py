@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pyredis_cluster.version import DEFAULT, Version, is_valkey
+
 
 @dataclass(slots=True)
 class SentinelSettings:
@@ -11,7 +13,7 @@ class SentinelSettings:
 
     `port` is announced to other sentinels unless `sentinel announce-port` is set. With `tls-replication` it
     is the TLS port. `password` is `requirepass`, None if it is not set; sentinels use it for each other
-    unless `sentinel sentinel-pass` is set. `log_level` is for SENTINEL CONFIG GET.
+    unless `sentinel sentinel-pass` is set. `log_level` is for SENTINEL CONFIG GET. `version` is emulated.
 
     The other fields are constants in Redis, and only tests lower them. `max_desync_ms` is the maximum of the
     random delay before a failover, which keeps sentinels from starting at the same moment.
@@ -23,3 +25,9 @@ class SentinelSettings:
     log_level: str = "notice"
     max_desync_ms: int = 1000
     busy_info_period_ms: int = 1000
+    version: Version = DEFAULT
+
+    def option_name(self, word: bytes) -> bytes:
+        """The name that Redis has for an option of a master, in lower case."""
+        name = word.lower()
+        return name.replace(b"primary-reboot", b"master-reboot") if is_valkey(self.version) else name

@@ -43,6 +43,7 @@ _OF_MASTER = {
     "auth-pass",
     "auth-user",
     "master-reboot-down-after-period",
+    "primary-reboot-down-after-period",
 }
 _OF_ALL = {
     "announce-ip",

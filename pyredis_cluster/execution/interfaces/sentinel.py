@@ -58,8 +58,8 @@ class Sentinel(Protocol):
     def flush_config(self) -> Reply:
         """Save sentinel.conf. Raises CommandError."""
 
-    def fail_over(self, name: bytes) -> Reply:
-        """Start a failover of the master `name` without asking other sentinels.
+    def fail_over(self, name: bytes, *, is_coordinated: bool = False) -> Reply:
+        """Start a failover of the master `name`. Only a coordinated one asks other sentinels.
 
         Raises CommandError if that is impossible.
         """

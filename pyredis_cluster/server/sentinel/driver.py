@@ -218,9 +218,9 @@ class SentinelDriver(Sentinel):
             self._sentinel.save()
         return OK
 
-    def fail_over(self, name: bytes) -> Reply:
+    def fail_over(self, name: bytes, *, is_coordinated: bool = False) -> Reply:
         with self._flushing():
-            admin.fail_over(self._sentinel, name)
+            admin.fail_over(self._sentinel, name, is_coordinated=is_coordinated)
         return OK
 
     def reset(self, pattern: bytes) -> Reply:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 def settings_of(config: Config) -> SentinelSettings:
     """The settings of the sentinel logic (`SentinelCore`), from the current values of the directives."""
-    settings = SentinelSettings()
+    settings = SentinelSettings(version=config.version)
     update_settings(settings, config)
     return settings
 
