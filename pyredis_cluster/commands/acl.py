@@ -233,7 +233,7 @@ def dryrun(call: Call, argv: list[bytes]) -> Reply:
     command = entry.command
     if (command.arity > 0 and len(request) != command.arity) or len(request) < -command.arity:
         raise CommandError(f"ERR wrong number of arguments for '{command.name}' command")
-    denial = user.denial(command, request)
+    denial = user.denial(command, request, call.db.index)
     if denial is None:
         return OK
     return server.denial_texts.explain_in_detail(user.name, denial, command, request)

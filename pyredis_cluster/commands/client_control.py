@@ -128,17 +128,22 @@ def kill_clients(call: Call, argv: list[bytes], filter_of: _FilterOf) -> Reply:
         for session in call.server.sessions.values()
         if not (skips_me and session is myself) and all(fits(session) for fits in filters)
     ]
-    for session in chosen:
-        if session is myself:
-            session.close(after_flush=True)
-        else:
-            session.close(after_flush=False)
-            session.leave()
+    disconnect(call, chosen)
     if len(argv) > 3:
         return len(chosen)
     if not chosen:
         raise _NO_SUCH_CLIENT
     return OK
+
+
+def disconnect(call: Call, sessions: list[Session]) -> None:
+    """Close the connections of these clients. The calling client first gets its reply."""
+    for session in sessions:
+        if session is call.session:
+            session.close(after_flush=True)
+        else:
+            session.close(after_flush=False)
+            session.leave()
 
 
 @clients.before("7.0.0", "CLIENT KILL", arity=-2)

@@ -74,6 +74,8 @@ def client_tracking(call: Call, argv: list[bytes]) -> Reply:
     if before is not None and ((wanted.opt_in and before.opt_out) or (wanted.opt_out and before.opt_in)):
         raise _KEEPS_OPT
     error = _overlap(prefixes, before.prefixes if before is not None else {})
+    if error is not None and not server.refusals.tracks_despite_overlap:
+        raise error
     if wanted.is_broadcast:
         wanted.prefixes = dict.fromkeys(prefixes or [b""])
     if server.tracking is None:

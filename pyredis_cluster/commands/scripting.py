@@ -113,7 +113,7 @@ def _evaluate(argv: list[bytes], is_read_only: bool, call: Call, scripts: Script
 def _evalsha(call: Call, argv: list[bytes], *, is_read_only: bool = False) -> Reply:
     show_to_monitors(call, argv)
     if len(argv[1]) != _SHA1_LENGTH:
-        raise _NO_SCRIPT
+        raise call.server.worded_error(_NO_SCRIPT)
     if call.session.gate & _DEBUGS:
         raise _DEBUG_BY_NAME
     count = key_count(argv)

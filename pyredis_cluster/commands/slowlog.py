@@ -7,6 +7,7 @@ from itertools import islice
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import ADMIN, LOADING, NOSCRIPT, STALE, Category, Group
 from pyredis_cluster.execution.help import help_lines
+from pyredis_cluster.execution.slowlog import RequestLog
 from pyredis_cluster.protocol.errors import CommandError, subcommand_syntax
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
@@ -44,8 +45,17 @@ def slowlog_get(call: Call, argv: list[bytes]) -> Reply:
     """
     if len(argv) > 3:
         raise subcommand_syntax(argv)
-    count = integer_between(argv[2], -1, INT64_MAX, _BAD_COUNT) if len(argv) == 3 else 10
-    entries = call.server.slowlog.entries
+    return latest_entries(call.server.slowlog, entry_count(argv[2]) if len(argv) == 3 else 10)
+
+
+def entry_count(word: bytes) -> int:
+    """The number of entries that a client asks for; -1 for all. Raises CommandError."""
+    return integer_between(word, -1, INT64_MAX, _BAD_COUNT)
+
+
+def latest_entries(log: RequestLog, count: int) -> Reply:
+    """The reply with the newest `count` entries of a log; -1 means all."""
+    entries = log.entries
     shown = islice(entries, len(entries) if count < 0 else min(count, len(entries)))
     return [list(entry) for entry in shown]
 

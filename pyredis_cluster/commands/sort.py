@@ -188,7 +188,7 @@ def _may_read_all_keys(call: Call, argv: list[bytes]) -> bool:
     if user.allows_everything:
         return True
     entry = call.server.table.find(argv)
-    return entry is None or user.may_read_all_keys(entry.command, argv)
+    return entry is None or user.may_read_all_keys(entry.command, argv, call.db.index)
 
 
 def _sorted(call: Call, key: bytes, options: _Options) -> list[bytes | None]:

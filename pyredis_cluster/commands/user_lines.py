@@ -18,11 +18,13 @@ if TYPE_CHECKING:
 
 
 def check_line(words: Sequence[bytes]) -> None:
-    """Check the words after `user`. Unknown commands are accepted here: the server checks them at its start.
+    """Check the words after `user`. Raises BadValue for an invalid rule.
 
-    Raises BadValue for an invalid rule.
+    Unknown commands and rules for databases are accepted here: the server checks them at its start.
     """
-    user = User(words[0], Catalog(COMMANDS))
+    catalog = Catalog(COMMANDS)
+    catalog.has_database_rules = True
+    user = User(words[0], catalog)
     try:
         rules = merge_selectors(words[1:])
     except UnmatchedParenthesisError as error:

@@ -21,6 +21,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.command import WRITE
+from pyredis_cluster.execution.gate import redirection_to_primary
 from pyredis_cluster.keyspace.keyspace import UNSETTLED
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.errors import CommandError
@@ -286,5 +288,17 @@ class Blocking:
     def disconnect_all(self) -> None:
         """Send all waiting clients an error and disconnect them, since this server became a replica."""
         for session in list(self.sessions):
-            session.unblock(_ROLE_CHANGED)
-            session.close(after_flush=True)
+            if not self._keep_connected(session):
+                session.unblock(_ROLE_CHANGED)
+                session.close(after_flush=True)
+
+    def _keep_connected(self, session: Session) -> bool:
+        """Let a waiting client of a new replica wait on, or redirect it. False if neither is allowed."""
+        blocked, server = session.blocked, session.server
+        if blocked is None or server.cluster is not None or not server.refusals.redirects_blocked_clients:
+            return False
+        flags = blocked.entry.command.flags
+        if session.follows_redirects and (redirected := redirection_to_primary(session, flags)):
+            session.unblock(redirected)
+            return True
+        return session.is_readonly and WRITE not in flags

@@ -36,7 +36,7 @@ def client_line(session: Session) -> bytes:
         _shown(session.name),
         now_ms // 1000 - session.created_ms // 1000,
         now_ms // 1000 - session.last_interaction_ms // 1000,
-        _flags(session),
+        client_flags(session),
         session.call.db.index,
         len(session.channels),
         len(session.patterns),
@@ -60,6 +60,8 @@ def client_line(session: Session) -> bytes:
         finished = session.commands - (session.blocked is not None)
         totals = (session.net_input_bytes, session.net_output_bytes, finished)
         line += b" tot-net-in=%d tot-net-out=%d tot-cmds=%d" % totals
+    if has(version, "valkey-8.1.0"):
+        line = line.replace(b" db=", b" capa=%b db=" % client_capabilities(session), 1)
     if version > DEFAULT:
         return line.replace(b" qbuf=", b" watch=%d qbuf=" % len(session.watched), 1)
     return _NEWER[version].sub(b"", line)
@@ -85,7 +87,13 @@ _NEWER: dict[Version, re.Pattern[bytes]] = {
 """For each older Redis version, a pattern for the fields that its CLIENT LIST does not have."""
 
 
-def _flags(session: Session) -> bytes:
+def client_capabilities(session: Session) -> bytes:
+    """The letters for what the client has announced with Valkey's CLIENT CAPA."""
+    return b"r" if session.follows_redirects else b""
+
+
+def client_flags(session: Session) -> bytes:
+    """The letters for the client's state, such as `b` for blocked; `N` if none applies."""
     tracking = session.tracking
     marks = (
         (session.is_monitor, b"O"),
@@ -103,6 +111,7 @@ def _flags(session: Session) -> bytes:
         (session.is_readonly, b"r"),
         (session.no_evict, b"e"),
         (session.no_touch, b"T"),
+        (session.gate & gate.GATE_IMPORT_SOURCE, b"I"),
     )
     return b"".join([letter for is_set, letter in marks if is_set]) or b"N"
 

@@ -50,6 +50,7 @@ class CommandFlag(Flag):
     STALE = auto()
     SKIP_MONITOR = auto()
     SKIP_SLOWLOG = auto()
+    SKIP_COMMANDLOG = auto()
     ASKING = auto()
     FAST = auto()
     NO_AUTH = auto()

@@ -149,6 +149,8 @@ class Eviction:
                 server.set_gate(GATE_MAXMEMORY, False)
             self._caught_up()
             return True
+        if server.is_importing:
+            return False
         # Evict nothing while clients are paused, because the data must not change then. A replica with
         # `replica-ignore-maxmemory` evicts nothing either: it gets the DEL commands of its primary.
         is_replica = not self._keyspace.expires_on_access

@@ -28,6 +28,7 @@ from pyredis_cluster.execution.command import (
     WRITE,
     CommandFlag,
 )
+from pyredis_cluster.execution.interfaces.replication_roles import NO_FAILOVER
 from pyredis_cluster.execution.table import KEYLESS, ONE_KEY, Entry
 from pyredis_cluster.protocol.errors import (
     CROSS_SLOT,
@@ -105,6 +106,10 @@ GATE_UNREAD = 1 << 28
 """The client has left so much output unread that its requests must wait until it reads."""
 GATE_METERED = 1 << 29
 """Some statistics need to see each command: see `ServerState.set_meter`."""
+GATE_SIZED = 1 << 30
+"""The size of each request and reply must be measured, for Valkey's COMMANDLOG."""
+GATE_IMPORT_SOURCE = 1 << 31
+"""Valkey's CLIENT IMPORT-SOURCE: in import mode, no key counts as expired for this client."""
 
 GATE_HOLD = GATE_BLOCKED | GATE_FROZEN | GATE_CLOSING | GATE_POSTPONED | GATE_SILENCED | GATE_UNREAD
 """While any of these bits is set, the session runs nothing, and its requests wait in `pending`."""
@@ -129,7 +134,6 @@ _HTTP = frozenset({b"post", b"host:"})
 
 _LOADING_ERROR = CommandError("LOADING Redis is loading the dataset in memory")
 _LINK_DOWN = CommandError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-_NOT_IN_MULTI = CommandError("ERR Command not allowed inside a transaction")
 
 
 def process(session: Session, argv: list[bytes]) -> Reply:
@@ -170,6 +174,9 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
         session.out.clear()
         return NO_REPLY
     entry = session.last_entry = _find(session, argv)
+    is_stranger = session.gate & GATE_UNAUTHENTICATED and server.refusals.asks_for_login_first
+    if is_stranger and (entry is None or NO_AUTH not in entry.command.flags):
+        return reject(session, entry, argv, NO_AUTH_ERROR)
     if entry is None:
         return reject(session, None, argv, _unknown(session, argv))
     refusal = _refuse_client(session, entry, argv)
@@ -182,17 +189,25 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
         # None of the remaining checks applies. Subcommands and keys of moving slots come this way.
         return call(session, entry, argv)
     flags = _flags_of(session, entry, argv)
+    if session.follows_redirects and (redirected := redirection_to_primary(session, flags)):
+        # Until a failover is complete, the new primary would send the client back.
+        is_early = server.replication_roles and server.replication_roles.failover_state != NO_FAILOVER
+        return _postpone(session, argv) if is_early else _count_redirection(session, entry, redirected)
     refusal = _refuse_for_server(session, entry, flags)
     if refusal is not None:
-        return reject(session, entry, argv, refusal)
+        return reject(session, entry, argv, server.worded_error(refusal))
     if not _is_exempt(session) and server.pauses.holds(flags):
-        server.pauses.postpone(session)
-        session.pending.appendleft(argv)
-        return NO_REPLY
+        return _postpone(session, argv)
     if session.transaction is not None and entry.command.name not in RUN_IN_MULTI:
         session.transaction.queue(entry, argv, flags)
         return QUEUED
     return call(session, entry, argv)
+
+
+def _postpone(session: Session, argv: list[bytes]) -> Reply:
+    session.server.pauses.postpone(session)
+    session.pending.appendleft(argv)
+    return NO_REPLY
 
 
 def call(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
@@ -316,24 +331,35 @@ def _refuse_client(session: Session, entry: Entry, argv: list[bytes]) -> Command
     if session.gate & GATE_UNAUTHENTICATED and NO_AUTH not in command.flags:
         return NO_AUTH_ERROR
     if session.transaction is not None and NO_MULTI in command.flags:
-        return _NOT_IN_MULTI
+        return CommandError("ERR " + session.server.refusals.not_in_multi.replace("%s", command.name))
     if session.gate & GATE_RESTRICTED:
         return acl_refusal(session, command, argv)
     return None
 
 
 def _redirect(session: Session, entry: Entry, argv: list[bytes]) -> CommandError | None:
-    """The redirection if another node serves the request, else None.
-
-    A redirected EXEC ends the transaction. Any other redirected request in MULTI makes the later EXEC fail.
-    """
+    """The redirection if another node serves the request, else None."""
     server = session.server
     if server.cluster is None or (entry.key_mode == KEYLESS and entry.command.name != "exec"):
         return None
     redirected = redirection(session, entry, argv)
-    if redirected is None:
+    return redirected and _count_redirection(session, entry, redirected)
+
+
+def redirection_to_primary(session: Session, flags: CommandFlag) -> CommandError | None:
+    """REDIRECT if this is a replica outside a cluster, and a request with these flags is for its primary."""
+    roles = session.server.replication_roles
+    if session.server.cluster is not None or roles is None or roles.primary is None:
         return None
-    server.count_rejection(entry, redirected)
+    if WRITE not in flags and (READONLY not in flags or session.is_readonly):
+        return None
+    host, port = roles.primary
+    return CommandError(f"REDIRECT {host}:{port}")
+
+
+def _count_redirection(session: Session, entry: Entry, redirected: CommandError) -> CommandError:
+    """A redirected EXEC ends the transaction. Any other redirected request in MULTI makes EXEC fail."""
+    session.server.count_rejection(entry, redirected)
     if session.transaction is not None:
         if entry.command.name == "exec":
             session.transaction.discard()

@@ -17,15 +17,17 @@ HISTORY_LENGTH = 160
 class LatencySeries:
     """The latest spikes of one event as [Unix second, milliseconds], at most one per second."""
 
-    __slots__ = ("max_ms", "samples")
+    __slots__ = ("count", "max_ms", "samples", "total_ms")
 
     def __init__(self) -> None:
         self.samples: deque[list[int]] = deque(maxlen=HISTORY_LENGTH)
-        self.max_ms = 0
+        self.max_ms = self.total_ms = self.count = 0
 
     def add(self, now_s: int, latency_ms: int) -> None:
         """Add a spike. Of several in one second, only the longest is kept."""
         self.max_ms = max(self.max_ms, latency_ms)
+        self.total_ms += latency_ms
+        self.count += 1
         if self.samples and self.samples[-1][0] == now_s:
             self.samples[-1][1] = max(self.samples[-1][1], latency_ms)
         else:

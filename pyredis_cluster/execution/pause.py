@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.execution.command import MAY_REPLICATE, WRITE, CommandFlag
 from pyredis_cluster.execution.gate import GATE_PAUSED, GATE_POSTPONED
+from pyredis_cluster.protocol.numbers import INT64_MAX
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
@@ -51,6 +52,20 @@ class Pauses:
     def is_for(self, purpose: PausePurpose) -> bool:
         """Whether clients are paused for this purpose."""
         return purpose in self._pauses
+
+    def strictest(self) -> tuple[PausePurpose, bool, int]:
+        """Of the pauses that hold the most commands, the longest. There must be a pause.
+
+        Returns its purpose, whether it holds all commands, and its remaining milliseconds.
+        """
+        purpose, pause = max(
+            self._pauses.items(), key=lambda each: (each[1].all_commands, each[1].until_ms or INT64_MAX)
+        )
+        return (
+            purpose,
+            pause.all_commands,
+            max((pause.until_ms or INT64_MAX) - self._server.keyspace.now_ms, 0),
+        )
 
     def pause(
         self, duration_ms: int | None, *, all_commands: bool, purpose: PausePurpose = PausePurpose.CLIENT

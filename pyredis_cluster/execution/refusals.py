@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from pyredis_cluster.protocol.errors import CommandError, former_unknown_command, unknown_command
-from pyredis_cluster.version import Version, version
+from pyredis_cluster.version import Version, has, version
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +21,14 @@ class Refusals:
     """The error if a script uses a key that this node does not serve. `%s` stands for the command's name."""
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
+    not_in_multi: str = "Command not allowed inside a transaction"
+    """The error for a command with the flag NO_MULTI. `%s` stands for its name."""
+    asks_for_login_first: bool = False
+    """Whether a client that has not logged in gets NOAUTH even for unknown commands and wrong arguments."""
+    redirects_blocked_clients: bool = False
+    """Whether a primary that becomes a replica keeps blocked clients that sent CLIENT CAPA or READONLY."""
+    tracks_despite_overlap: bool = True
+    """Whether CLIENT TRACKING takes effect although it replies that two prefixes after the first overlap."""
     sorts_plain_numbers_only: bool = False
     """Whether SORT refuses numbers that are hexadecimal or begin with a blank."""
     checks_arity_for_scripts: bool = False
@@ -43,6 +51,13 @@ _SINCE_7_4 = replace(
 )
 _SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
 _SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, checks_arity_for_scripts=True)
+_VALKEY_9_0 = replace(
+    _SINCE_7_4,
+    not_in_multi="Command '%s' not allowed inside a transaction",
+    asks_for_login_first=True,
+    redirects_blocked_clients=True,
+)
+_VALKEY_9_1 = replace(_VALKEY_9_0, sorts_plain_numbers_only=True, tracks_despite_overlap=False)
 _BEFORE_7_0 = Refusals(
     former_unknown_command,
     "(P)SUBSCRIBE / (P)UNSUBSCRIBE",
@@ -54,6 +69,8 @@ def refusals_of(of: Version) -> Refusals:
     """The error texts and rules of Redis version `of`."""
     if of >= version("8.0"):
         return _SINCE_8_6 if of >= version("8.6") else _SINCE_8_0
-    if of >= version("7.4"):
+    if has(of, "valkey-9.0.0"):
+        return _VALKEY_9_1 if has(of, "valkey-9.1.0") else _VALKEY_9_0
+    if has(of, "7.4.0,valkey-8.0.0"):
         return _SINCE_7_4
     return _FROM_7_0_TO_7_2 if of >= version("7.0") else _BEFORE_7_0

@@ -46,7 +46,7 @@ from pyredis_cluster.keyspace.expiry_cycle import ExpiryCycle
 from pyredis_cluster.keyspace.keyspace import UNSETTLED, Keyspace
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import DEFAULT, Version, has
+from pyredis_cluster.version import DEFAULT, Version, has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.snapshots import Snapshots
     from pyredis_cluster.execution.maintenance.notifier import Notifier
     from pyredis_cluster.execution.tracking import Tracking
+    from pyredis_cluster.execution.valkey.state import ValkeyState
     from pyredis_cluster.protocol.slots import ServedSlots
     from pyredis_cluster.system import Clock, Random
 
@@ -80,6 +81,10 @@ def _session_class(of: Version) -> type[Session]:
     """The class for the sessions of clients of a server that emulates version `of`."""
     if not has(of, TOTALS_SINCE):
         return Session
+    if has(of, "valkey-8.1.0"):
+        from pyredis_cluster.execution.valkey.session import ValkeySession
+
+        return ValkeySession
     from pyredis_cluster.execution.counting_session import CountingSession
 
     return CountingSession
@@ -87,6 +92,15 @@ def _session_class(of: Version) -> type[Session]:
 
 Meter = Callable[[Session, Entry, list[bytes], Reply, int], None]
 """Gets the client, table entry, request, reply and nanoseconds of a command that has just run."""
+
+
+def _valkey_state(server: ServerState) -> ValkeyState | None:
+    if not is_valkey(server.version):
+        return None
+    from pyredis_cluster.execution.valkey.state import ValkeyState
+
+    return ValkeyState(server)
+
 
 NEVER_NS = 2**63 - 1
 """A threshold that no command reaches."""
@@ -215,6 +229,8 @@ class ServerState:
         self.expiry = ExpiryCycle(self.keyspace, clock.monotonic_ns)
         self.local_expiry = LocalExpiry(self)
         self.eviction = Eviction(self)
+        self.valkey = _valkey_state(self)
+        """None unless this server emulates Valkey."""
         follow_configuration(self)
         if config.flag("maint-notifications"):
             from pyredis_cluster.execution.maintenance import notifier
@@ -228,6 +244,20 @@ class ServerState:
         self.slow_ns = min(
             slow_us * 1000 if slow_us >= 0 else NEVER_NS, latency_ms * 1_000_000 if latency_ms else NEVER_NS
         )
+
+    @property
+    def is_importing(self) -> bool:
+        """Whether this is a primary in Valkey's `import-mode`, which neither expires nor evicts keys."""
+        config = self.config
+        return config.has("import-mode") and config.flag("import-mode") and config.replica_of is None
+
+    def worded(self, text: bytes) -> bytes:
+        """A text of Redis in the words of the emulated server. It should contain no data of clients."""
+        return text if self.valkey is None else self.valkey.worded(text)
+
+    def worded_error(self, error: CommandError) -> CommandError:
+        """An error of Redis in the words of the emulated server."""
+        return error if self.valkey is None else CommandError(self.worded(error.message))
 
     def update_time(self) -> None:
         """Read the clock. Commands use this time until `update_time` is called again."""
@@ -444,6 +474,8 @@ class ServerState:
         code = error.code
         if code in statistics.errors or len(statistics.errors) < 128:
             statistics.errors[code] = statistics.errors.get(code, 0) + 1
+        elif self.valkey is not None:
+            statistics.errors[b"ERRORSTATS_OVERFLOW"] = statistics.errors.get(b"ERRORSTATS_OVERFLOW", 0) + 1
 
     def reset_statistics(self) -> None:
         """Set all counters of INFO to zero (CONFIG RESETSTAT)."""

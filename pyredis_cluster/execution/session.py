@@ -43,7 +43,7 @@ Request = list[bytes]
 
 _OPENING_BRACE = ord("{")
 
-_OUTPUT_PAUSE_BYTES = 1 << 20
+OUTPUT_PAUSE_BYTES = (1 << 20) - 32
 """After this much output, the rest of a batch waits until the network has sent some of it."""
 
 
@@ -80,6 +80,7 @@ class Session:
         "created_ms",
         "deny_blocking",
         "fd",
+        "follows_redirects",
         "gate",
         "id",
         "is_asking",
@@ -112,6 +113,7 @@ class Session:
         "skip_replies",
         "tracking",
         "transaction",
+        "uncounted_pieces",
         "user",
         "uses_tls",
         "watched",
@@ -149,6 +151,10 @@ class Session:
         self.commands = self.net_input_bytes = self.net_output_bytes = 0
         """Totals for CLIENT LIST. They are only complete in the versions that show them."""
         self.is_readonly = False
+        self.follows_redirects = False
+        """Whether the client has sent Valkey's CLIENT CAPA redirect."""
+        self.uncounted_pieces = 64
+        """To save time, `execute` takes a reply that is encoded in so few pieces to be small."""
         self.is_asking = False
         self.no_evict = False
         self.no_touch = False
@@ -317,7 +323,7 @@ class Session:
                     server.count_error(entry, reply)
                 pieces = len(out)
                 encode_into(out.append, reply, self.resp)
-                if len(out) - pieces > 64 or (len(out) > pieces and len(out[-1]) > 1024):
+                if len(out) - pieces > self.uncounted_pieces or (len(out) > pieces and len(out[-1]) > 1024):
                     output_bytes += sum(map(len, out[pieces:]))
             if unsettled := keyspace.unsettled:
                 if unsettled != RECORDING:
@@ -329,7 +335,8 @@ class Session:
                         record(argv)
                     else:
                         propagation.record(call.db.index, argv)
-            if output_bytes and output_bytes > _OUTPUT_PAUSE_BYTES:
+            if output_bytes and output_bytes > OUTPUT_PAUSE_BYTES:
+                self.output_paused(argv, reply)
                 self._postpone(list(waiting))
                 break
         if last is not None:
@@ -339,6 +346,9 @@ class Session:
             server.account(self, last, self.running_argv, unix_ns() - started_ns, run)
         if propagation.batch:
             propagation.writers[self] = None
+
+    def output_paused(self, argv: Request, reply: Reply) -> None:
+        """Called with the reply that has made the output of a batch exceed OUTPUT_PAUSE_BYTES."""
 
     def _postpone(self, requests: list[Request]) -> None:
         if not self.is_closing:

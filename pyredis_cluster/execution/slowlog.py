@@ -6,7 +6,7 @@ from collections import deque
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.execution import gate
-from pyredis_cluster.execution.command import SKIP_SLOWLOG
+from pyredis_cluster.execution.command import SKIP_SLOWLOG, CommandFlag
 from pyredis_cluster.execution.redaction import redacted
 
 if TYPE_CHECKING:
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 MAX_ARGUMENTS = 32
 MAX_ARGUMENT_BYTES = 128
 
+_NEVER_LOGGED = SKIP_SLOWLOG | CommandFlag.SKIP_COMMANDLOG
 _EACH_TIMED_BELOW_US = 1000
 """If `slowlog-log-slower-than` is below this, each command is timed separately.
 
@@ -24,7 +25,7 @@ Otherwise, consecutive calls of a fast command are timed together, and only thei
 
 
 class SlowEntry(NamedTuple):
-    """One logged request."""
+    """One logged request. In Valkey's logs of large requests and replies, `elapsed_us` is a size in bytes."""
 
     id: int
     unix_s: int
@@ -34,44 +35,26 @@ class SlowEntry(NamedTuple):
     name: bytes
 
 
-class SlowLog:
-    """The slow log of one server, newest entry first.
-
-    Directives: `slowlog-log-slower-than`, `slowlog-max-len`.
-    """
+class RequestLog:
+    """A log of a limited number of requests, newest first."""
 
     def __init__(self, server: ServerState) -> None:
         self._server = server
         self.entries: deque[SlowEntry] = deque()
         self._script_address = b"" if server.version >= (7, 2) else b"?:0"
         self._next_id = 0
-        self._threshold_ns = -1
         self._max_entries = 0
-        for name in ("slowlog-log-slower-than", "slowlog-max-len"):
-            server.config.on_change(name, self.configure)
-        self.configure()
 
-    def configure(self) -> None:
-        """Apply the directives `slowlog-log-slower-than` and `slowlog-max-len`."""
+    def _add(self, session: Session, argv: list[bytes], amount: int) -> None:
+        """Log a request with its time or size, unless its command is never logged."""
         server = self._server
-        threshold_us = server.config.integer("slowlog-log-slower-than")
-        self._threshold_ns = threshold_us * 1000
-        server.set_gate(gate.GATE_SLOWLOG_ALL, 0 <= threshold_us < _EACH_TIMED_BELOW_US)
-        self._max_entries = server.config.integer("slowlog-max-len")
-        self._trim()
-
-    def note(self, session: Session, argv: list[bytes], elapsed_ns: int) -> None:
-        """Log a request if it took at least the threshold, unless its command is never logged."""
-        server = self._server
-        if not 0 <= self._threshold_ns <= elapsed_ns:
-            return
         entry = server.table.find(argv)
-        if entry is not None and SKIP_SLOWLOG in entry.command.flags:
+        if entry is not None and entry.command.flags & _NEVER_LOGGED:
             return
         logged = SlowEntry(
             id=self._next_id,
             unix_s=server.unix_ns() // 1_000_000_000,
-            elapsed_us=elapsed_ns // 1000,
+            elapsed_us=amount,
             argv=shortened(redacted(argv, server.table.declared_name(argv[0]))),
             address=self._script_address if session.is_script else session.address.encode(),
             name=session.name,
@@ -87,6 +70,31 @@ class SlowLog:
     def _trim(self) -> None:
         while len(self.entries) > self._max_entries:
             self.entries.pop()
+
+
+class SlowLog(RequestLog):
+    """The slow log of one server. Directives: `slowlog-log-slower-than`, `slowlog-max-len`."""
+
+    def __init__(self, server: ServerState) -> None:
+        super().__init__(server)
+        self._threshold_ns = -1
+        for name in ("slowlog-log-slower-than", "slowlog-max-len"):
+            server.config.on_change(name, self.configure)
+        self.configure()
+
+    def configure(self) -> None:
+        """Apply the directives `slowlog-log-slower-than` and `slowlog-max-len`."""
+        server = self._server
+        threshold_us = server.config.integer("slowlog-log-slower-than")
+        self._threshold_ns = threshold_us * 1000
+        server.set_gate(gate.GATE_SLOWLOG_ALL, 0 <= threshold_us < _EACH_TIMED_BELOW_US)
+        self._max_entries = server.config.integer("slowlog-max-len")
+        self._trim()
+
+    def note(self, session: Session, argv: list[bytes], elapsed_ns: int) -> None:
+        """Log a request if it took at least the threshold."""
+        if 0 <= self._threshold_ns <= elapsed_ns:
+            self._add(session, argv, elapsed_ns // 1000)
 
 
 def shortened(argv: list[bytes]) -> list[bytes]:

@@ -8,6 +8,7 @@ from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.acl.access import refusal_in_exec
 from pyredis_cluster.execution.command import NONE, CommandFlag
 from pyredis_cluster.execution.table import Entry, Measurement
+from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import NO_REPLY, Raw, Replies, Reply, encode_into
 
 if TYPE_CHECKING:
@@ -26,6 +27,9 @@ class Transaction:
         """The flags that any of the requests has."""
         self.common_flags = ~NONE
         """The flags that all of the requests have."""
+        self._database = session.call.db.index
+        self._seen = 0
+        """`_database` is selected after so many of the requests."""
         self.is_doomed = False
         self.execution: Execution | None = None
         """The execution of the transaction, after EXEC."""
@@ -38,6 +42,15 @@ class Transaction:
         self.requests.append((entry, argv))
         self.flags |= flags
         self.common_flags &= flags
+
+    def final_database(self) -> int:
+        """The database that will be selected after the requests that are queued so far. Amortised O(1)."""
+        for entry, argv in self.requests[self._seen :]:
+            index = integer_or_none(argv[1]) if entry.command.name == "select" else None
+            if index is not None and 0 <= index < len(self._session.server.keyspace.databases):
+                self._database = index
+        self._seen = len(self.requests)
+        return self._database
 
     @property
     def queued_bytes(self) -> int:

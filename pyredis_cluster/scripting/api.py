@@ -11,9 +11,10 @@ from pyredis_cluster.protocol.numbers import format_double
 from pyredis_cluster.scripting.calls import ScriptSession
 from pyredis_cluster.scripting.tail_calls import keep_callers
 from pyredis_cluster.scripting.values import NotAnArgument, arguments_of, error_table, size_of, to_lua
-from pyredis_cluster.version import has
+from pyredis_cluster.version import FORKED_RELEASE, has, is_valkey
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.protocol.reply import Reply
     from pyredis_cluster.scripting.random import Rand48
 
@@ -76,6 +77,7 @@ class LuaApi:
         switches = filter(config.has, ("lua-enable-deprecated-api", "lua-enable-insecure-api"))
         return {
             "deprecated_api": all(map(config.flag, switches)),
+            "engines": has(config.version, "valkey-8.1.0"),
             "marked_arrays": has(config.version, "8.4.0"),
         }
 
@@ -125,9 +127,13 @@ class LuaApi:
             self._raise(_with_code(reply))
         return self._converted(reply)
 
+    def _refused(self, error: CommandError) -> CommandError:
+        """The reply to a call with wrong arguments."""
+        return self._session.server.worded_error(error)
+
     def _failed(self, values: tuple[Any, ...], failure: Exception) -> CommandError:
         if not values:
-            return NO_ARGUMENTS
+            return self._refused(NO_ARGUMENTS)
         self.failure = failure
         return _INTERNAL
 
@@ -155,11 +161,11 @@ class LuaApi:
 
     def _reply(self, values: tuple[Any, ...]) -> Reply:
         if not values:
-            return NO_ARGUMENTS
+            return self._refused(NO_ARGUMENTS)
         try:
             return self._execute(arguments_of(values))
         except NotAnArgument:
-            return BAD_ARGUMENTS
+            return self._refused(BAD_ARGUMENTS)
         except Exception as failure:
             return self._failed(values, failure)
 
@@ -263,7 +269,7 @@ class LuaApi:
                 error = BAD_ARGUMENTS
         del values
         if error is not None:
-            self._raise(error.message)
+            self._raise(self._session.server.worded(error.message))
         return bool(may_run)
 
 
@@ -279,7 +285,6 @@ def sha1hex(data: bytes) -> bytes:
 
 def constants(release: str) -> Mapping[str, Any]:
     """The constants in the table `redis`, by name. `release` is the version of the server."""
-    major, minor, patch = map(int, release.split("."))
     return {
         "LOG_DEBUG": 0,
         "LOG_VERBOSE": 1,
@@ -290,6 +295,24 @@ def constants(release: str) -> Mapping[str, Any]:
         "REPL_SLAVE": 2,
         "REPL_REPLICA": 2,
         "REPL_ALL": 3,
-        "REDIS_VERSION": release.encode(),
-        "REDIS_VERSION_NUM": major << 16 | minor << 8 | patch,
+        **_version_constants("REDIS", release),
+    }
+
+
+def constants_of(config: Config) -> Mapping[str, Any]:
+    """The constants in the table `redis` of a server with this configuration."""
+    if not is_valkey(config.version):
+        return constants(config.release)
+    return {
+        **constants(FORKED_RELEASE),
+        **_version_constants("VALKEY", config.release),
+        "SERVER_NAME": b"valkey",
+    }
+
+
+def _version_constants(product: str, release: str) -> dict[str, Any]:
+    major, minor, patch = map(int, release.split("."))
+    return {
+        f"{product}_VERSION": release.encode(),
+        f"{product}_VERSION_NUM": major << 16 | minor << 8 | patch,
     }

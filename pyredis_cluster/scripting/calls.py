@@ -156,7 +156,7 @@ class ScriptSession(Session):
         has_arity = len(argv) == entry.arity or 0 < -entry.arity <= len(argv)
         if not has_arity and self.server.refusals.checks_arity_for_scripts:
             raise CommandError("ERR Wrong number of args for redis.acl_check_cmd()")
-        return self.user.denial(entry.command, argv) is None
+        return self.user.denial(entry.command, argv, self.call.db.index) is None
 
     def time_us(self) -> int:
         """The Unix time in microseconds that the script sees. It does not change during the run."""
@@ -230,7 +230,7 @@ class ScriptSession(Session):
         refusal = self._refusal(run, entry, argv)
         if refusal is not None:
             server.count_rejection(entry, refusal)
-            return refusal
+            return server.worded_error(refusal)
         assert entry is not None
         if argv[0] in server.table.fast:
             flags = entry.command.flags

@@ -35,6 +35,7 @@ class Code:
         "is_read_only",
         "name",
         "size_bytes",
+        "source",
         "start",
         "starts",
     )
@@ -51,6 +52,7 @@ class Code:
         description: bytes | None = None,
     ) -> None:
         self.name = name
+        self.source = source
         self.size_bytes = len(source)
         self.description = description
         self.flags = flags

@@ -16,12 +16,13 @@ from pyredis_cluster.execution.replay import ReplaySession
 from pyredis_cluster.keyspace.keyspace import UNSETTLED
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import FALSE, NO_REPLY, TRUE, Raw, Reply
-from pyredis_cluster.scripting.api import OUT_OF_MEMORY, SMALL_BYTES, LuaApi, constants
+from pyredis_cluster.scripting.api import OUT_OF_MEMORY, SMALL_BYTES, LuaApi, constants_of
 from pyredis_cluster.scripting.calls import ScriptRun, ScriptSession
 from pyredis_cluster.scripting.flags import ScriptFlag
 from pyredis_cluster.scripting.interpreter import Interpreter, Limits
 from pyredis_cluster.scripting.random import Rand48
 from pyredis_cluster.scripting.strand import PAUSED, Strand
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.call import Call
@@ -93,6 +94,7 @@ class Engine:
 
     def __init__(self, server: ServerState, limits: Limits) -> None:
         self._server = server
+        self.version = server.version
         self._keyspace = server.keyspace
         self._limits = limits
         self._session = ScriptSession(server)
@@ -108,7 +110,7 @@ class Engine:
     def new_interpreter(self, extension: str) -> Interpreter:
         """An interpreter whose scripts run commands on this server; see `Interpreter` for `extension`."""
         api = LuaApi(self._session, self.random, self._interrupt, self._end_run)
-        return Interpreter(extension, api, constants(self._server.config.release), self._limits)
+        return Interpreter(extension, api, constants_of(self._server.config), self._limits)
 
     def load_library(self, interpreter: Interpreter, code: bytes, timeout_ms: int | None) -> Any:
         """Run the code of a library. Returns the table of functions that it registers. Raises CommandError.
@@ -145,7 +147,7 @@ class Engine:
         if server.gate or not code.is_compatible:
             refusal = self._refusal(call, code, is_read_only)
             if refusal is not None:
-                raise refusal
+                raise server.worded_error(refusal)
         interpreter = code.interpreter
         if caller.resp != interpreter.client_resp:
             interpreter.reply_with(caller.resp)
@@ -281,7 +283,7 @@ class Engine:
             return int(result) if -(2.0**63) <= result < 2.0**63 else _INT64_MIN
         if result[0]:
             return Raw(result[1])
-        error = _error_of(run.code.name, *result[1:])
+        error = _error_of(run.code.name, *result[1:], shows_name=not has(self.version, "valkey-9.1.0"))
         if type(error) is CountedError:
             self._session.count_error_in_reply(error, is_counted=True)
         raise error
@@ -349,7 +351,8 @@ class Engine:
     @property
     def busy_refusal(self) -> CommandError:
         """The error reply for requests that are refused while a script runs."""
-        return _BUSY_SCRIPT if self.run is None or self.run.code.is_eval else _BUSY_FUNCTION
+        is_eval = self.run is None or self.run.code.is_eval
+        return self._server.worded_error(_BUSY_SCRIPT if is_eval else _BUSY_FUNCTION)
 
     def kill(self, *, is_eval: bool) -> None:
         """End the running script with an error, for SCRIPT KILL (`is_eval`) or FUNCTION KILL.
@@ -367,6 +370,10 @@ class Engine:
         if run.code.is_eval != is_eval:
             raise self.busy_refusal
         run.ends_with = _KILLED
+        if has(self.version, "valkey-8.1.0"):
+            run.ends_with = b"ERR Script killed by user with %b KILL." % (
+                b"SCRIPT" if is_eval else b"FUNCTION"
+            )
 
     def _interrupt(self) -> bytes | None:
         """Check whether the running Lua code must be paused or ended. Lua calls this now and then.
@@ -431,6 +438,8 @@ def _error_of(
     raised: Any,
     source: bytes | None = None,
     line: int = 0,
+    *,
+    shows_name: bool,
 ) -> CommandError:
     """The error reply for a failed script.
 
@@ -442,5 +451,5 @@ def _error_of(
     if message is None:
         return CommandError(b"ERR Error running script %b, %b" % (name, raised[:100]))
     if type(source) is bytes:
-        message = b"%b script: %b, on %b:%d." % (message, name, source, line)
+        message = b"%b script: %bon %b:%d." % (message, name + b", " if shows_name else b"", source, line)
     return CountedError(message) if raised else CommandError(message)

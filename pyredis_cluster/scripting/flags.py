@@ -30,10 +30,11 @@ FLAG_NAMES = {
 }
 
 
-def split_shebang(source: bytes) -> tuple[ScriptFlag, bytes]:
+def split_shebang(source: bytes, *, has_engines: bool = False) -> tuple[ScriptFlag, bytes]:
     """The flags that the first line of a script declares, and the source without that line's text.
 
     The line feed stays, so that lines keep their numbers. Raises CommandError if the line is invalid.
+    With `has_engines`, the name `lua` may be in any case and is checked last, as since Valkey 8.1.
     """
     if not source.startswith(b"#!"):
         return ScriptFlag.COMPATIBLE, source
@@ -46,7 +47,7 @@ def split_shebang(source: bytes) -> tuple[ScriptFlag, bytes]:
         words = []
     if not words:
         raise CommandError("ERR Invalid engine in script shebang")
-    if words[0] != b"#!lua":
+    if words[0] != b"#!lua" and not has_engines:
         raise CommandError(b"ERR Unexpected engine in script shebang: " + words[0])
     flags = NO_FLAGS
     for word in words[1:]:
@@ -57,4 +58,6 @@ def split_shebang(source: bytes) -> tuple[ScriptFlag, bytes]:
             if name not in FLAG_NAMES:
                 raise CommandError(b"ERR Unexpected flag in script shebang: " + name)
             flags |= FLAG_NAMES[name]
+    if words[0].lower() != b"#!lua":
+        raise CommandError(b"ERR Could not find scripting engine '%b'" % words[0][2:])
     return flags, feed + rest

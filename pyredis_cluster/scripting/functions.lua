@@ -6,7 +6,7 @@ local contents_of, fail, globals, is_text = inside.contents_of, inside.fail, ins
 local raw_next, raw_pcall, select, setmetatable, tostring, type = next, pcall, select, setmetatable, tostring, type
 local concat, find, lower = table.concat, string.find, string.lower
 
-globals.__redis__err__handler = nil
+globals.__redis__err__handler, globals.__server__err__handler = nil
 
 -- The globals of library code: those of scripts, but only `redis` while a library is being loaded.
 local metatable = {__index = globals, __newindex = inside.refuse_change}
@@ -14,7 +14,7 @@ local library_env = setmetatable({}, metatable)
 contents_of[library_env] = {}
 inside.metatable_of[library_env] = inside.view_of({__index = inside.env})
 
-local registered  -- functions of the library that is loaded now, by name; nil at other times
+local registered  -- functions of the library that is loaded now, by name or in order; nil at other times
 
 local FLAGS = {}
 for flag in string.gmatch('no-writes allow-oom allow-stale no-cluster allow-cross-slot-keys', '%S+') do
@@ -82,6 +82,10 @@ local function register_function(...)
     if type(callback) ~= 'function' then fail('second argument to redis.register_function must be a function') end
     new = {name = tostring(name), callback = callback, flags = ''}
   end
+  if inside.features.engines then  -- the server checks the names, after the library's code has run
+    registered[#registered + 1] = new
+    return
+  end
   if not find(new.name, '^[%w_]+$') then
     fail('Library names can only contain letters, numbers, or underscores(_) and must be at least one character long')
   end
@@ -90,13 +94,14 @@ local function register_function(...)
 end
 
 local redis = {register_function = register_function, log = inside.redis.log}
-for _, name in ipairs({'LOG_DEBUG', 'LOG_VERBOSE', 'LOG_NOTICE', 'LOG_WARNING', 'REDIS_VERSION', 'REDIS_VERSION_NUM'}) do
-  redis[name] = inside.constants[name]
+for name, value in raw_next, inside.constants do
+  if not find(name, '^REPL_') then redis[name] = value end
 end
 local globals_at_load = {redis = inside.view_of_globals(redis)}
+if inside.constants.VALKEY_VERSION then globals_at_load.server = globals_at_load.redis end
 inside.view_of_globals(globals_at_load)
 
--- Runs the code of a library. Returns the functions that it registers, by name; or nil and an error message.
+-- Runs the code of a library. Returns the functions that it registers; or nil and an error message.
 return function(source)
   local f, problem = inside.compile(source, '@user_function', library_env)
   if not f then return nil, 'Error compiling function: ' .. problem end

@@ -103,8 +103,14 @@ class Functions:
         if self.interpreter is None:
             self.interpreter = self._engine.new_interpreter("functions.lua")
         registered = self._engine.load_library(self.interpreter, body, timeout_ms)
-        functions = {}
-        for function_name, each in registered.items():
+        functions: dict[bytes, Code] = {}
+        for each in registered.values():
+            function_name = each[b"name"]
+            # Before Valkey 8.1, `register_function` has already made these two checks.
+            if _is_name(function_name) is None:
+                raise CommandError(_BAD_NAME.message.replace(b"Library", b"Function"))
+            if function_name in functions:
+                raise CommandError("ERR Function already exists in the library")
             names = each[b"flags"].split()
             flags = NO_FLAGS
             for flag in names:

@@ -21,6 +21,9 @@ class RecentScripts(Scripts):
         super().__init__(engine)
         self.use = self._use
         self._server = server
+        self._no_script = server.worded_error(self._no_script)
+        if server.config.has("lua-enable-insecure-api"):
+            server.config.on_change("lua-enable-insecure-api", self.flush)
         self._recent: dict[bytes, None] = {}
         """The scripts that may be forgotten, by SHA1. The one that was used last is at the end."""
 
@@ -46,11 +49,14 @@ class RecentScripts(Scripts):
         return script
 
     def load_for_ever(self, source: bytes) -> Code:
-        """Compile a script of SCRIPT LOAD, which is never forgotten, unless EVAL has run it before.
+        """Compile a script of SCRIPT LOAD, and keep it. Redis still forgets one that EVAL ran first.
 
         Raises CommandError if the script is invalid.
         """
-        return super().load(source)
+        script = super().load(source)
+        if self._server.valkey is not None:
+            self._recent.pop(script.name, None)
+        return script
 
     def flush(self) -> None:
         """Forget all scripts, and the interpreter with everything that scripts have stored in it."""

@@ -33,7 +33,8 @@ local concat, floor, ceil = table.concat, math.floor, math.ceil
 local bad_argument, wrong_type, check_integer = support.bad_argument, support.wrong_type, support.check_integer
 local to_int32 = support.to_int32
 local true_globals = raw_getfenv(0)
-local is_of_7_4 = constants.REDIS_VERSION_NUM >= 0x70400
+local is_valkey = constants.VALKEY_VERSION ~= nil
+local is_of_7_4 = is_valkey or constants.REDIS_VERSION_NUM >= 0x70400
 local OWN = getinfo(1, 'S').source
 
 local contents_of = {}   -- view -> the table that it shows
@@ -50,6 +51,7 @@ end
 
 -- Raises an error as luaPushError and luaError of Redis do: a table, without a position.
 local function fail(message)
+  if is_valkey then message = gsub(message, 'redis%.', 'server.') end
   error({err = 'ERR ' .. message})
 end
 
@@ -474,7 +476,9 @@ if is_of_7_4 then globals.os = view_of({clock = os.clock}) end
 if not support.features.deprecated_api then globals.getfenv, globals.setfenv, globals.newproxy = nil end
 support.array_metatable = view_of({__is_cjson_array = true})  -- for cjson.decode
 globals.redis = view_of(redis)
+if is_valkey then globals.server = globals.redis end
 globals.__redis__err__handler = on_error
+if support.features.engines then globals.__server__err__handler = on_error end
 
 local function missing_global(_, name)
   if not is_text(name) then
@@ -689,6 +693,6 @@ return {
     compile = compile, constants = constants, contents_of = contents_of, env = env, fail = fail, globals = globals,
     hook_interval = hook_interval, is_text = is_text, metatable_of = metatable_of, native = native, plain = plain,
     redis = redis, refuse_change = refuse_change, view_of = view_of, view_of_globals = view_of_globals,
-    watch_with = watch_with,
+    watch_with = watch_with, features = support.features,
   },
 }

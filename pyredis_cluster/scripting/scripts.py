@@ -9,6 +9,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.api import sha1hex
 from pyredis_cluster.scripting.code import Code
 from pyredis_cluster.scripting.flags import ScriptFlag, split_shebang
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.scripting.engine import Engine
@@ -25,6 +26,8 @@ class Scripts:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
+        self._has_engines = has(engine.version, "valkey-8.1.0")
+        self._no_script = _NO_SCRIPT
         self.known: dict[bytes, Code] = {}
         self.use: Callable[[bytes], Code | None] = self.known.get
         """Returns the script with this SHA1 for a run, or None. A method would make EVALSHA slower."""
@@ -35,7 +38,7 @@ class Scripts:
         sha = sha1hex(source)
         script = self.use(sha)
         if script is None:
-            flags, body = split_shebang(source)
+            flags, body = split_shebang(source, has_engines=self._has_engines)
             if self.interpreter is None:
                 self.interpreter = self._engine.new_interpreter("eval.lua")
             function = self.interpreter.compile(body)
@@ -55,7 +58,7 @@ class Scripts:
         """The script with this SHA1, in upper or lower case, to run it. Raises NOSCRIPT if there is none."""
         script = self.use(sha) or self.use(sha.lower())
         if script is None:
-            raise _NO_SCRIPT
+            raise self._no_script
         return script
 
     def flags_of(self, source: bytes, *, is_sha: bool) -> ScriptFlag | None:
@@ -69,6 +72,6 @@ class Scripts:
         if not source.startswith(b"#!"):
             return ScriptFlag.COMPATIBLE
         try:
-            return split_shebang(source)[0]
+            return split_shebang(source, has_engines=self._has_engines)[0]
         except CommandError:
             return None

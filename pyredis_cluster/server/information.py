@@ -34,6 +34,8 @@ def information(server: Server) -> dict[str, str]:
         left_ms = server.stopping.waits_until_ms - server.state.keyspace.now_ms
         facts["shutdown_in_milliseconds"] = str(left_ms)
     facts |= server.persistence.information()
+    if server.tls.watch is not None:
+        facts |= server.tls.watch.facts
     if server.cluster is not None:
         facts |= server.cluster.information()
     return facts | listeners(config) | cpu_seconds() | memory()

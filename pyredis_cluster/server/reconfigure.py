@@ -107,3 +107,5 @@ def watch_config(server: Server) -> None:
     for name in _CERTIFICATE_DIRECTIVES:
         config.on_change(name, change_tls)
     config.on_change("tls-port", change_tls_port)
+    if config.has("tls-auto-reload-interval"):
+        server.cron.every(1000, server.tls.reload_if_changed)

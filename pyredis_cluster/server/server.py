@@ -278,7 +278,7 @@ class Server:
         mode = self.config.mode
         port = self.config.client_port
         if self.shows_logo:
-            self.log.raw(logo(self.config.release, mode, port))
+            self.log.raw(logo(self.config.release, mode, port, self.config.product))
         else:
             self.log.notice(f"Running mode={mode}, port={port}.")
 
@@ -495,7 +495,7 @@ def _commands_of(config: Config) -> Mapping[bytes, Command]:
     if config.is_sentinel:
         from pyredis_cluster.commands.sentinel_table import sentinel_commands
 
-        return sentinel_commands(commands)
+        return sentinel_commands(commands, config.version)
     if config.flag("maint-notifications"):
         from pyredis_cluster.commands.maintenance import maintenance
         from pyredis_cluster.execution.additions import with_additions

@@ -18,7 +18,11 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.membership import introduce, promote, replace_in_cluster
 from pyredis_cluster.testing.node import Surroundings, until
 from pyredis_cluster.testing.obstacles import obstacles
-from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_real_names
+from pyredis_cluster.testing.settings import (
+    DirectiveValue,
+    set_password_of_replicas,
+    with_version,
+)
 from pyredis_cluster.testing.slot_migration import SlotMigration
 from pyredis_cluster.testing.snapshot import ClusterSnapshot, has_same_owners
 
@@ -53,6 +57,8 @@ class Cluster(Hosted[ClusterNode]):
     from `seed`. With `tls`, clients, replicas and the cluster bus use TLS only, and `client` has a
     certificate (`pip install 'pyredis-cluster[tls]'`).
 
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+
     Raises ValueError for impossible numbers of nodes or ports, for a directive that does not exist, and for
     the directives `dir`, `port` and `cluster-enabled`. The `with` block raises ValueError for a refused value
     of a directive, StartError if a node cannot start, and TimeoutError if the cluster is not ready in time.
@@ -68,10 +74,12 @@ class Cluster(Hosted[ClusterNode]):
         ports: Sequence[int] | None = None,
         seed: int | None = None,
         tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
     ) -> None:
         if primaries < 1 or replicas_per_primary < 0:
             raise ValueError("a cluster has a primary at least, and no less than 0 replicas for each")
-        directives = with_real_names(config or {})
+        directives = with_version(config, redis_version, valkey_version)
         for name, reason in _NOT_TO_SET.items():
             if name in directives:
                 raise ValueError(f"{name} of a cluster cannot be set: {reason}")

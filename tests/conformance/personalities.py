@@ -25,8 +25,11 @@ VERSIONS = [name for name in map(name_of, RELEASES) if name not in ("7.2", "8.4"
 DESCRIBED = "described"
 """The group of differences that `test_descriptions.py` finds. It has no transcript."""
 DIFFERENCES = Path(__file__).parent / "differences"
-MARKS = {"resp3", "standalone", "cluster", "perhaps"}
-"""Words in the list of differences: the difference exists only with RESP3, in one mode, or by chance."""
+MARKS = {"resp3", "standalone", "cluster", "perhaps", "crashes"}
+"""Words in the list of differences: the difference exists only with RESP3, in one mode, or by chance.
+
+A section with `crashes` ends the real server, and is not run.
+"""
 
 
 class Pair(NamedTuple):

@@ -60,6 +60,8 @@ def test_transcripts(
         if not section.runs_in(resp=resp, cluster=cluster) or not has(redis_version(version), section.since):
             continue
         known = [each for each in differences() if each.covers(version, section, resp=resp, cluster=cluster)]
+        if any("crashes" in each.marks for each in known):
+            continue
         for step, real, ours in servers.run(section, resp):
             covering = [each for each in known if each.matches(step)]
             expected |= {each.subject(section, step) for each in covering if "perhaps" not in each.marks}

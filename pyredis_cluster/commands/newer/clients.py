@@ -46,7 +46,7 @@ _MORE_FILTERS = """
       Kill connections older than the specified age.
 """
 clients.since(
-    "7.4.0",
+    "7.4.0,valkey-8.0.0",
     "CLIENT HELP",
     wrap=with_help("      Skip killing current connection (default: yes).", _MORE_FILTERS),
 )

@@ -37,4 +37,4 @@ def _debug(call: Call, argv: list[bytes], older: Handler) -> Reply:
     return older(call, argv)
 
 
-debug.since("7.4.0", "DEBUG", wrap=lambda older: partial(_debug, older=older))
+debug.since("7.4.0,valkey-8.0.0", "DEBUG", wrap=lambda older: partial(_debug, older=older))

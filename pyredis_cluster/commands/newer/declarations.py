@@ -9,10 +9,12 @@ from pyredis_cluster.execution.keyspec import ACCESS, OW, RO, UPDATE, KeyRange
 changes = Additions("generic")
 
 changes.since(
-    "7.4.0", "SINTERSTORE", keys=(KeyRange(1, flags=OW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS))
+    "7.4.0,valkey-8.0.0",
+    "SINTERSTORE",
+    keys=(KeyRange(1, flags=OW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS)),
 )
 changes.since(
-    "7.4.0",
+    "7.4.0,valkey-8.0.0",
     "WAIT",
     "WAITAOF",
     adds=BLOCKING,

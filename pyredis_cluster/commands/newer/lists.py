@@ -16,7 +16,7 @@ lists = Additions("list")
 _LREM_COUNT = CommandError(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
 
 
-@lists.since("7.4.0", "LREM")
+@lists.since("7.4.0,valkey-8.0.0", "LREM")
 def checked_lrem(call: Call, argv: list[bytes]) -> Reply:
     """LREM, which refuses the count -2**63."""
     if integer(argv[2]) == INT64_MIN:

@@ -31,7 +31,7 @@ def _of_7_4(handler: Handler) -> Handler:
     return run
 
 
-memory.since("7.4.0", "MEMORY STATS", wrap=_of_7_4)
+memory.since("7.4.0,valkey-8.0.0", "MEMORY STATS", wrap=_of_7_4)
 
 
 def _of_8_0(handler: Handler) -> Handler:

@@ -1,4 +1,4 @@
-"""From Redis 8.0 on, the ends of a range of scores must not be hexadecimal or begin with a blank."""
+"""Since Redis 8.0 and Valkey 9.1, the ends of a score range must not be hexadecimal or begin with a blank."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyredis_cluster.protocol.reply import Reply
 
 sorted_sets = Additions("sorted-set")
 
-_SINCE = "8.0.0"
+_SINCE = "8.0.0,valkey-9.1.0"
 
 
 def _strict(first: int, *, needs_option: bool = False) -> Wrap:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _IN_EXEC: Final = {
+    Reason.DATABASE: "no permission",
     Reason.COMMAND: "no permission to execute the command or subcommand",
     Reason.KEY: "no permission to touch the specified keys",
     Reason.CHANNEL: "no permission to access one of the channels used as arguments",
@@ -61,7 +62,10 @@ def _denial(
     ACL LOG gets an entry for a refusal, which describes `client`. For a script, that is the client that runs
     it, and `session` is the script's own session.
     """
-    denial = session.user.denial(command, argv)
+    transaction = session.transaction
+    is_queued = transaction is not None and transaction.execution is None
+    database = transaction.final_database() if transaction and is_queued else session.call.db.index
+    denial = session.user.denial(command, argv, database)
     if denial is not None:
         subject = argv[denial.position] if denial.position else command.name.encode()
         session.server.acl_log.note(client, denial.reason, context, subject, session.user.name)

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.execution.acl.errors import UnknownNameError
 from pyredis_cluster.execution.command import Category, Command
-from pyredis_cluster.version import DEFAULT, Version
+from pyredis_cluster.version import DEFAULT, Version, has
 
 ALL: Final = -1
 """All commands, including those that the server does not have yet."""
@@ -56,6 +56,9 @@ class Catalog:
         """`commands` maps the original names to the commands of version `of`."""
         self.allows_all_channels = False
         """Whether new users and selectors may use all channels (`acl-pubsub-default`)."""
+        self.has_database_rules = has(of, "valkey-9.1.0")
+        """Whether there are rules like `db=0,1`. Such versions ignore the rules about payloads."""
+        self.database_count = 1
         self.shows_payload_rule = of >= (7, 2)
         """Whether new users have the rule `sanitize-payload`, as in Redis 7.2 and later."""
         self.has_selectors = of >= (7, 0)

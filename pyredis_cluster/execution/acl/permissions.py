@@ -30,6 +30,7 @@ _SPECIAL: Final = frozenset(b"*?[]\\")
 class Reason(IntEnum):
     """Why a request is refused. If several selectors refuse it, the highest-numbered reason is shown."""
 
+    DATABASE = 0
     COMMAND = 1
     KEY = 2
     AUTH = 3
@@ -45,12 +46,19 @@ class Denial(NamedTuple):
 
 
 def find_denial(
-    catalog: Catalog, selectors: Iterable[Selector], command: Command, argv: list[bytes]
+    catalog: Catalog, selectors: Iterable[Selector], command: Command, argv: list[bytes], database: int = 0
 ) -> Denial | None:
-    """Why no selector allows the request; None if one does."""
-    worst = Denial(Reason.COMMAND, 0)
+    """Why no selector allows the request in the selected `database`; None if one does."""
+    worst = Denial(Reason.DATABASE, 0)
     for selector in selectors:
-        denial = _denial_by(catalog, selector, command, argv)
+        place = (
+            None
+            if selector.databases is None
+            else selector.databases.denied_position(command, argv, database)
+        )
+        denial = (
+            _denial_by(catalog, selector, command, argv) if place is None else Denial(Reason.DATABASE, place)
+        )
         if denial is None:
             return None
         worst = max(worst, denial)
@@ -119,6 +127,8 @@ def quick_check(catalog: Catalog, selectors: list[Selector], entry: Entry) -> Ch
     check, which may still allow it. The number of arguments must have been checked before.
     """
     command = entry.command
+    # The function does not know the client's database, so selectors that depend on it need the full check.
+    selectors = [each for each in selectors if each.databases is None]
     allowing = [each for each in selectors if _allows_command(catalog, each, command)]
     needs_keys, needs_channels = has_keys(command), command.name in CHANNELS
     if any(

@@ -5,11 +5,14 @@ Source: ACLSetSelector, ACLUpdateCommandRules and ACLDescribeSelector of Redis 7
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.acl.catalog import ALL, Catalog, NamedCommand
 from pyredis_cluster.execution.acl.errors import RuleError, syntax_error
 from pyredis_cluster.protocol.errors import c_string
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.acl.databases import Databases
 
 READ: Final = 1
 WRITE: Final = 2
@@ -39,6 +42,7 @@ class Selector:
         "all_keys",
         "channels",
         "commands",
+        "databases",
         "first_arguments",
         "key_patterns",
     )
@@ -52,6 +56,8 @@ class Selector:
         self.channels: dict[bytes, None] = {}
         self.commands = 0
         """The bits of the allowed commands (`Catalog`)."""
+        self.databases: Databases | None = None
+        """The allowed databases; None for all."""
         self.first_arguments: dict[bytes, dict[bytes, None]] = {}
         """Commands that are only allowed with certain first arguments, and these arguments in lower case."""
         self.key_patterns: dict[bytes, int] = {}
@@ -65,6 +71,7 @@ class Selector:
         copied.all_keys = self.all_keys
         copied.channels = self.channels.copy()
         copied.commands = self.commands
+        copied.databases = self.databases
         copied.first_arguments = {name: allowed.copy() for name, allowed in self.first_arguments.items()}
         copied.key_patterns = self.key_patterns.copy()
         return copied
@@ -72,7 +79,7 @@ class Selector:
     @property
     def allows_everything(self) -> bool:
         """Whether the selector allows every request."""
-        return self.commands == ALL and self.all_keys and self.all_channels
+        return self.commands == ALL and self.all_keys and self.all_channels and self.databases is None
 
     def apply(self, rule: bytes) -> None:
         """Apply one rule. Raises RuleError if it is invalid, without having changed anything."""
@@ -93,6 +100,12 @@ class Selector:
                 self._set_all_commands(ALL)
             case b"nocommands" | b"-@all":
                 self._set_all_commands(0)
+            case b"alldbs" if self._catalog.has_database_rules:
+                self.databases = None
+            case word if self._catalog.has_database_rules and (word == b"resetdbs" or word[:3] == b"db="):
+                from pyredis_cluster.execution.acl.databases import Databases
+
+                self.databases = Databases(word, self._catalog.database_count)
             case _:
                 self._apply_with_operand(rule)
 
@@ -189,7 +202,8 @@ class Selector:
         channels = self.describe_channels()
         if not self.all_channels:
             channels = b"resetchannels " + channels if channels else b"resetchannels"
-        return b" ".join(filter(None, [self.describe_keys(), channels, self.describe_commands()]))
+        databases = b"" if self.databases is None else self.databases.describe() or b"resetdbs"
+        return b" ".join(filter(None, [self.describe_keys(), channels, databases, self.describe_commands()]))
 
 
 def _access_of(rule: bytes) -> tuple[int, int]:

@@ -30,6 +30,8 @@ class DenialTexts:
 
     def explain(self, username: bytes, denial: Denial, command: Command) -> bytes:
         """The error message, without the error code at its beginning."""
+        if denial.reason is Reason.DATABASE:
+            return b"No permissions to access database"
         text = {Reason.COMMAND: self.command, Reason.KEY: self.key}.get(denial.reason, self.channel)
         return text % {b"user": username, b"command": command.name.encode()}
 
@@ -46,6 +48,8 @@ class DenialTexts:
         subject = self.subject % {b"user": username}
         if denial.reason is Reason.COMMAND:
             return b"%b has no permissions to run the '%b' command" % (subject, command.name.encode())
+        if denial.reason is Reason.DATABASE:
+            return b"%b has no permissions to access database %b" % (subject, argv[denial.position])
         kind = denial.reason.name.lower().encode()
         return b"%b has no permissions to access the '%b' %b" % (subject, argv[denial.position], kind)
 

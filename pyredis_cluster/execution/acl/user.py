@@ -189,7 +189,7 @@ class User:
         flags = [b"on" if self.is_enabled else b"off"]
         if not self.needs_password:
             flags.append(b"nopass")
-        if self._payload_rule:
+        if self._payload_rule and not self._catalog.has_database_rules:
             flags.append(self._payload_rule)
         return flags
 
@@ -207,8 +207,8 @@ class User:
         return {
             b"flags": SetReply(self.flags()),
             b"passwords": list(self.password_hashes),
-            **_details(root),
-            b"selectors": [_details(selector) for selector in others],
+            **_details(root, self._catalog),
+            b"selectors": [_details(selector, self._catalog) for selector in others],
         }
 
     def former_details(self) -> dict[bytes, Reply]:
@@ -228,19 +228,19 @@ class User:
             b"channels": [b"*"] if root.all_channels else list(root.channels),
         }
 
-    def denial(self, command: Command, argv: list[bytes]) -> Denial | None:
-        """Why the user must not run this request; None if that is allowed."""
+    def denial(self, command: Command, argv: list[bytes], database: int = 0) -> Denial | None:
+        """Why the user must not run this request in the selected `database`; None if that is allowed."""
         if self.allows_everything:
             return None
-        return find_denial(self._catalog, self.selectors, command, argv)
+        return find_denial(self._catalog, self.selectors, command, argv, database)
 
-    def may_read_all_keys(self, command: Command, argv: list[bytes]) -> bool:
+    def may_read_all_keys(self, command: Command, argv: list[bytes], database: int = 0) -> bool:
         """Whether one selector allows this request and also reading every key.
 
         SORT with BY or GET needs that.
         """
         return self.allows_everything or any(
-            may_read_all_keys(each) and find_denial(self._catalog, [each], command, argv) is None
+            may_read_all_keys(each) and find_denial(self._catalog, [each], command, argv, database) is None
             for each in self.selectors
         )
 
@@ -261,12 +261,15 @@ class _Checks(dict[Entry, Check]):
         return check
 
 
-def _details(selector: Selector) -> dict[bytes, Reply]:
-    return {
+def _details(selector: Selector, catalog: Catalog) -> dict[bytes, Reply]:
+    details: dict[bytes, Reply] = {
         b"commands": selector.describe_commands(),
         b"keys": selector.describe_keys(),
         b"channels": selector.describe_channels(),
     }
+    if catalog.has_database_rules:
+        details[b"databases"] = b"alldbs" if selector.databases is None else selector.databases.describe()
+    return details
 
 
 def _hashed(password: bytes) -> bytes:

@@ -16,6 +16,7 @@ from pyredis_cluster.execution.acl.selector import has_blanks
 from pyredis_cluster.execution.acl.user import DEFAULT_USER, User, merge_selectors
 from pyredis_cluster.protocol.errors import c_string
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -33,6 +34,7 @@ class Users:
             is_sentinel=config.is_sentinel,
             of=config.version,
         )
+        self.catalog.database_count = len(server.keyspace.databases)
         self.superuser = User.with_all_permissions(b"(superuser)", self.catalog)
         """The user for commands that come from the primary or the AOF, not from a client."""
         self.default = User.with_all_permissions(DEFAULT_USER, self.catalog)
@@ -126,6 +128,8 @@ class Users:
     def load_file(self, content: bytes, path: str) -> None:
         """Replace all users by those of an ACL file. Disconnects the clients of all users but `default`.
 
+        Newer versions keep the clients of users that the file also has.
+
         Raises RuleError, which lists all errors in the file, without having changed anything.
         """
         users: dict[bytes, User] = {}
@@ -150,7 +154,13 @@ class Users:
                 + " WARNING: ACL errors detected, no change to the previously active ACL rules "
                 "was performed"
             )
-        replaced = [user for user in self._users.values() if user is not self.default]
+        if has(self._server.version, "7.4.0,valkey-8.0.0"):
+            for name, known in self._users.items():
+                if name in users:
+                    self._disconnect_subscribers(known, users[name])
+                    known.become(users[name])
+                    users[name] = known
+        replaced = [user for user in self._users.values() if user not in (self.default, users.get(user.name))]
         self.default.become(users.get(DEFAULT_USER) or User.with_all_permissions(DEFAULT_USER, self.catalog))
         self._users = users | {DEFAULT_USER: self.default}
         for user in replaced:

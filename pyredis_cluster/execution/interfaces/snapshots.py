@@ -32,6 +32,9 @@ class Snapshots(Protocol):
     def schedule_save(self) -> None:
         """Save in the background as soon as no other job is running."""
 
+    def cancel_save(self) -> bool:
+        """End the running background save, or else drop the scheduled one. Returns whether there was one."""
+
     def all_flushed(self) -> None:
         """Save after FLUSHALL, if there are save points, so that a restart does not load the old data."""
 

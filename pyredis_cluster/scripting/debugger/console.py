@@ -8,10 +8,14 @@ Source: ldbRepl and luaLdbLineHook of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.scripting.debugger.requests import BrokenCommandError, leading_integer, parse_command
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.valkey.state import ValkeyState
 
 Order = tuple[bytes, bytes]
 """An instruction for `debugger.lua`: its name and its argument."""
@@ -45,7 +49,9 @@ class Console:
         wait: Callable[[], None],
         send: Callable[[bytes], None],
         run_command: Callable[[list[bytes]], object],
+        valkey: ValkeyState | None = None,
     ) -> None:
+        self._worded: Callable[[bytes], bytes] = valkey.worded if valkey else bytes
         self._lines = source.rstrip(b"\r\n").split(b"\n")
         self._wait = wait
         self._send = send
@@ -72,7 +78,7 @@ class Console:
             ("b break", self._break),
             ("e eval", lambda words: (b"eval", b" ".join(words[1:]))),
             ("a abort", lambda words: (b"fail", _ABORTED)),
-            ("r redis", self._redis),
+            ("r redis v valkey server" if valkey else "r redis", self._redis),
             ("p print", self._print),
             ("l list", self._list),
             ("w whole", lambda words: self._show_lines(1, _ALL_LINES)),
@@ -101,7 +107,7 @@ class Console:
             return None
         reason = b"step over"
         if is_at_breakpoint:
-            reason = b"redis.breakpoint() called" if self._stops_next else b"break point"
+            reason = self._worded(b"redis.breakpoint() called") if self._stops_next else b"break point"
         elif has_timed_out:
             reason = b"timeout reached, infinite loop?"
         self.is_stepping = self._stops_next = False
@@ -127,7 +133,7 @@ class Console:
                 return None
             command = self._commands.get(words[0].lower())
             if command is None or (command == self._redis and len(words) < 2):
-                self.note(_UNKNOWN)
+                self.note(self._worded(_UNKNOWN))
                 continue
             order = command(words)
             if order is CONTINUE:
@@ -196,7 +202,7 @@ class Console:
 
     def _help(self, words: list[bytes]) -> None:
         for line in _HELP.strip("\n").split("\n"):
-            self.note(line.encode())
+            self.note(self._worded(line.encode()))
 
     def _step(self, words: list[bytes]) -> Order:
         self.is_stepping = True

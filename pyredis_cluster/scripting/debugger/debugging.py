@@ -61,7 +61,7 @@ class Debugging(Receiver):
         self._wire: Wire | None = None
         engine = self._engine = DebugEngine(self._state, self._breathe, is_copy=not is_sync)
         engine.random = scripting.engine.random if is_sync else scripting.engine.random.copy()
-        self._console = Console(argv[1], self._wait, self._send, engine.run_command)
+        self._console = Console(argv[1], self._wait, self._send, engine.run_command, call.server.valkey)
         engine.use(self._console)
         session = Session(self._state, NoConnection(), call.session.id)
         session.call.db = self._state.keyspace.databases[call.db.index]

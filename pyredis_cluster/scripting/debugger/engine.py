@@ -9,7 +9,7 @@ from pyredis_cluster.execution.command import ADMIN
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply, encode_into
 from pyredis_cluster.protocol.words import quote_word
-from pyredis_cluster.scripting.api import BAD_ARGUMENTS, NO_ARGUMENTS, LuaApi, constants
+from pyredis_cluster.scripting.api import LuaApi, constants_of
 from pyredis_cluster.scripting.calls import ScriptRun, ScriptSession
 from pyredis_cluster.scripting.debugger.replies import readable
 from pyredis_cluster.scripting.engine import Engine
@@ -55,14 +55,14 @@ class _DebuggedSession(ScriptSession):
         console = self.console
         if console is None or not console.is_stepping:
             return super().execute_for_script(argv)
-        shown = [b"<redis>", *argv[:_SHOWN_WORDS]]
+        shown = [self.server.worded(b"<redis>"), *argv[:_SHOWN_WORDS]]
         if len(argv) > _SHOWN_WORDS:
             shown.append(b"... (%d more)" % (len(argv) - _SHOWN_WORDS - 1))
         console.note(b" ".join(shown))
         self.refusals.clear()
         reply = super().execute_for_script(argv)
         if self.refusals:
-            message = self.refusals.pop().message
+            message = self.server.worded(self.refusals.pop().message)
             console.note_error(message[4:] if message.startswith(b"ERR ") else b"-%b\r\n" % message)
             return reply
         if isinstance(reply, CommandError):
@@ -140,18 +140,10 @@ class _DebuggedApi(LuaApi):
         self._take_room_for(len(quoted))
         return quoted
 
-    def _reply(self, values: tuple[Any, ...]) -> Reply:
-        return self._noted(super()._reply(values))
-
-    def _failed(self, values: tuple[Any, ...], failure: Exception) -> CommandError:
-        error = super()._failed(values, failure)
-        self._noted(error)
+    def _refused(self, error: CommandError) -> CommandError:
+        error = super()._refused(error)
+        self._console.note_error(error.message[4:])
         return error
-
-    def _noted(self, reply: Reply) -> Reply:
-        if reply is NO_ARGUMENTS or reply is BAD_ARGUMENTS:
-            self._console.note_error(reply.message[4:])
-        return reply
 
 
 class DebugEngine(Engine):
@@ -183,7 +175,7 @@ class DebugEngine(Engine):
         api = _DebuggedApi(
             self, self._console, self._breathe, self._session, self.random, self._interrupt, self._end_run
         )
-        return Interpreter("debugger.lua", api, constants(self._server.config.release), self._limits)
+        return Interpreter("debugger.lua", api, constants_of(self._server.config), self._limits)
 
     @property
     def has_timed_out(self) -> bool:

@@ -150,6 +150,17 @@ class Snapshots(interface.Snapshots):
     def schedule_save(self) -> None:
         self._is_scheduled = True
 
+    def cancel_save(self) -> bool:
+        log = self._server.log
+        if self.is_saving:
+            log.notice("Background saving will be aborted due to user request")
+            self._server.background.cancel()
+            return True
+        was_scheduled, self._is_scheduled = self._is_scheduled, False
+        if was_scheduled:
+            log.notice("Scheduled background saving will be cancelled due to user request")
+        return was_scheduled
+
     def all_flushed(self) -> None:
         server = self._server
         if server.loading.is_active:
@@ -165,7 +176,7 @@ class Snapshots(interface.Snapshots):
         server = self._server
         state = server.state
         if server.loading.is_active:  # the dataset is incomplete and must not be saved
-            raise _LOADING
+            raise state.worded_error(_LOADING)
         if save and not self.save():
             raise _FAILED
         if flush:

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory
+    from pyredis_cluster.server.tls.certificate_watch import CertificateWatch
     from pyredis_cluster.server.tls.connection import TlsConnection
     from pyredis_cluster.server.tls.contexts import Contexts
 
@@ -31,6 +32,8 @@ class Tls:
         self.config = config
         self.log = log
         self._contexts: Contexts | None = None
+        self.watch: CertificateWatch | None = None
+        """None unless certificates are loaded and the version has `tls-auto-reload-interval`."""
 
     @property
     def is_wanted(self) -> bool:
@@ -50,6 +53,15 @@ class Tls:
         from pyredis_cluster.server.tls.contexts import load_contexts
 
         self._contexts = load_contexts(self.config, self.log)
+        if self.config.has("tls-auto-reload-interval"):
+            from pyredis_cluster.server.tls.certificate_watch import CertificateWatch
+
+            self.watch = CertificateWatch(self, self._contexts.accepting)
+
+    def reload_if_changed(self, now_ms: int) -> None:
+        """Load the certificates again if a check of their files is due and finds a change."""
+        if self.watch is not None:
+            self.watch.check(now_ms)
 
     def _loaded(self) -> Contexts:
         if self._contexts is None:

@@ -1,0 +1,1 @@
+"""What Valkey has added to the commands about the server, its clients, users and scripts."""

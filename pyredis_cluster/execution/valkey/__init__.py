@@ -1,0 +1,1 @@
+"""The state and behaviour that only servers with `valkey-version` have."""

@@ -1,0 +1,47 @@
+"""The part of a server's state that Redis does not have."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.execution.gate import GATE_SIZED
+from pyredis_cluster.execution.session import OUTPUT_PAUSE_BYTES
+from pyredis_cluster.execution.valkey.large_logs import LargeLog
+from pyredis_cluster.execution.valkey.wording import in_valkey_words
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+
+_HEADER_BYTES = 32
+"""More than the protocol adds to a string. `Session.execute` counts only the string itself."""
+
+
+class ValkeyState:
+    """The logs of large requests and replies, the import mode, and the wording of one Valkey server."""
+
+    def __init__(self, server: ServerState) -> None:
+        self._server = server
+        config = server.config
+        self.large_requests = LargeLog(server, "request")
+        self.large_replies = LargeLog(server, "reply")
+        if config.has("commandlog-reply-larger-than"):
+            for name in (*self.large_requests.directives, *self.large_replies.directives):
+                config.on_change(name, self._configure_logs)
+            self._configure_logs()
+        if config.has("import-mode"):
+            config.on_change("import-mode", self._follow_import_mode)
+            server.keyspace.expires_on_access = not server.is_importing
+
+    def _configure_logs(self) -> None:
+        self.large_requests.configure()
+        self.large_replies.configure()
+        # `Session.execute` only notices replies that are large enough to make it pause.
+        self._server.set_gate(GATE_SIZED, self.large_replies.threshold < OUTPUT_PAUSE_BYTES + _HEADER_BYTES)
+
+    def _follow_import_mode(self) -> None:
+        server = self._server
+        server.keyspace.expires_on_access = server.config.replica_of is None and not server.is_importing
+
+    def worded(self, text: bytes) -> bytes:
+        """A text of Redis 7.2 in this server's words."""
+        return in_valkey_words(self._server.config, text)

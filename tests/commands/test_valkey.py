@@ -1,0 +1,115 @@
+"""What a server with `valkey-version` does that the transcripts cannot compare with a real one."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyredis_cluster.config.command_line import CommandLine
+from pyredis_cluster.config.loader import ConfigFileError, load, load_text
+from pyredis_cluster.config.rewrite import rewritten
+from pyredis_cluster.execution.gate import GATE_LOADING
+from pyredis_cluster.server.clients.limits import PROTECTED
+from tests.support.inprocess import Harness
+
+MEBIBYTE = 1 << 20
+
+
+@pytest.fixture
+def valkey():
+    return Harness(valkey_version="9.1")
+
+
+def logged(valkey, log):
+    """The command and the size of each entry of a log, oldest first."""
+    return [(entry[3][0], entry[2]) for entry in reversed(valkey.run(f"COMMANDLOG GET -1 {log}"))]
+
+
+def pipeline(valkey, *requests):
+    session = valkey.client.session
+    session.execute(list(requests))
+    for _ in requests:
+        session.run_pending()
+    assert len(valkey.client.read_all()) == len(requests)
+
+
+def test_large_requests_and_replies_are_found_within_pipelines(valkey):
+    pipeline(valkey, [b"PING"], [b"SET", b"k", b"x" * MEBIBYTE], [b"SET", b"half", b"x" * (MEBIBYTE // 2)])
+    assert valkey.client.session.gate == 0
+    pipeline(valkey, *[[b"GET", b"half"]] * 3, [b"GET", b"k"], [b"MGET", b"half", b"half"], [b"PING"])
+    assert logged(valkey, "large-request") == [(b"SET", MEBIBYTE + 32)]
+    assert logged(valkey, "large-reply") == [(b"GET", MEBIBYTE + 12), (b"MGET", MEBIBYTE + 26)]
+
+
+def test_the_reply_to_a_blocked_client_is_logged(valkey):
+    valkey.run("CONFIG SET commandlog-reply-larger-than 100 commandlog-large-reply-max-len 1")
+    valkey.connect().send("BLPOP l 0")
+    valkey.run("RPUSH", "l", "x" * 100)
+    assert logged(valkey, "large-reply") == [(b"BLPOP", 119)]
+
+
+def test_the_log_of_large_requests_is_limited_and_hides_passwords(valkey):
+    valkey.run("CONFIG SET commandlog-request-larger-than 0 commandlog-large-request-max-len 1")
+    valkey.run("CONFIG SET primaryauth secret")
+    [entry] = valkey.run("COMMANDLOG GET -1 large-request")
+    assert entry[3] == [b"CONFIG", b"SET", b"primaryauth", b"(redacted)"]
+
+
+def test_errors_have_the_name_that_the_server_shows(valkey):
+    valkey.state.set_gate(GATE_LOADING, True)
+    assert str(valkey.run("GET k")) == "LOADING Valkey is loading the dataset in memory"
+    valkey.run("CONFIG SET extended-redis-compatibility yes")
+    assert str(valkey.run("GET k")) == "LOADING Redis is loading the dataset in memory"
+    assert valkey.run("HELLO")[:4] == [b"server", b"redis", b"version", b"7.2.4"]
+    assert b"Redis" not in valkey.state.worded(PROTECTED.message)
+
+
+def test_filters_by_time(valkey):
+    idle = valkey.connect()
+    valkey.advance(5000)
+    valkey.run("PING")
+    assert valkey.run("CLIENT LIST MAXAGE 5").count(b"\n") == 2
+    assert valkey.run("CLIENT KILL IDLE 6") == 0
+    assert valkey.run("CLIENT KILL IDLE 5 SKIPME no") == 1
+    assert idle.closed
+
+
+def test_import_mode_from_the_start_keeps_expired_keys():
+    valkey = Harness(valkey_version="8.1", import_mode=True)
+    valkey.run("SET k v PX 1")
+    valkey.advance(10)
+    assert (valkey.run("GET k"), valkey.run("DBSIZE")) == (None, 1)
+
+
+def test_error_codes_beyond_the_limit_are_counted_together(valkey):
+    for number in range(130):
+        valkey.run("EVAL", "return server.error_reply(ARGV[1])", "0", f"E{number} text")
+    assert b"errorstat_ERRORSTATS_OVERFLOW:count=2\r\n" in valkey.run("INFO errorstats")
+
+
+def test_the_insecure_lua_api_can_be_turned_on():
+    valkey = Harness(valkey_version="9.1", lua_enable_insecure_api=True)
+    assert valkey.run("EVAL", "return type(setfenv)", "0") == b"function"
+
+
+def test_acl_load_keeps_the_clients_of_remaining_users(valkey):
+    stays, goes = valkey.connect(), valkey.connect()
+    for client, name in ((stays, "a"), (goes, "b")):
+        valkey.run(f"ACL SETUSER {name} on nopass +@all ~*")
+        client.run(f"AUTH {name} x")
+    valkey.state.users.load_file(b"user a on nopass +@all ~* db=1\n", "users.acl")
+    assert (stays.closed, goes.closed) == (False, True)
+    assert str(stays.run("GET k")) == "NOPERM No permissions to access database"
+
+
+def test_one_file_cannot_ask_for_both_products():
+    with pytest.raises(ConfigFileError, match="exclude each other"):
+        load_text(b"valkey-version 9.1\nredis-version 8.6")
+
+
+def test_the_command_line_overrides_the_product_of_the_file():
+    old = b"redis-version 7.4\nmasterauth secret\ndynamic-hz no\nevents-per-io-thread 3\n"
+    config = load(CommandLine(config_file="/a.conf", overrides=b"valkey-version 9.1"), lambda path: old)
+    new = rewritten(old, config)
+    assert b'primaryauth "secret"' in new
+    assert b"dynamic-hz" not in new
+    assert load_text(new).release == "9.1.2"
