@@ -51,6 +51,7 @@ from pyredis_cluster.version import DEFAULT, Version, has, is_valkey
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.execution.faults import Faults
+    from pyredis_cluster.execution.hot_keys import HotKeys
     from pyredis_cluster.execution.interfaces.append_only import AppendOnly
     from pyredis_cluster.execution.interfaces.client_eviction import ClientEviction
     from pyredis_cluster.execution.interfaces.cluster import Cluster
@@ -176,6 +177,8 @@ class ServerState:
         """None unless this server is a sentinel."""
         self.scripting: Scripting | None = None
         """Scripts and functions; None before the first one."""
+        self.hot_keys: HotKeys | None = None
+        """The running or last period of HOTKEYS START."""
         self.maxmemory = 0
         self.tracking: Tracking | None = None
         """For client-side caching; None while no client uses it."""
@@ -474,7 +477,7 @@ class ServerState:
         code = error.code
         if code in statistics.errors or len(statistics.errors) < 128:
             statistics.errors[code] = statistics.errors.get(code, 0) + 1
-        elif self.valkey is not None:
+        elif self.version > DEFAULT:
             statistics.errors[b"ERRORSTATS_OVERFLOW"] = statistics.errors.get(b"ERRORSTATS_OVERFLOW", 0) + 1
 
     def reset_statistics(self) -> None:
