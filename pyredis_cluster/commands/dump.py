@@ -131,7 +131,7 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     value = restore_payload(
         argv[3],
         keyspace.limits,
-        versions=accepted_versions(call.server.config),
+        versions=accepted_versions(call.server.config, is_replayed=call.session.obeys),
         now_ms=keyspace.drops_fields_before_ms,
         check_crc=call.server.debug.checks_checksums,
         log=call.server.host.log.verbose,

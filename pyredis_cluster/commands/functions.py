@@ -219,8 +219,8 @@ def function_restore(call: Call, argv: list[bytes]) -> Reply:
     policy = argv[3].lower() if len(argv) == 4 else b"append"
     if policy not in (b"append", b"replace", b"flush"):
         raise _BAD_POLICY
-    functions = scripting_of(call.server).functions
-    functions.restore(restore_functions(argv[2], accepted_versions(call.server.config)), policy=policy)
+    versions = accepted_versions(call.server.config, is_replayed=call.session.obeys)
+    scripting_of(call.server).functions.restore(restore_functions(argv[2], versions), policy=policy)
     call.keyspace.dirty += 1
     return OK
 

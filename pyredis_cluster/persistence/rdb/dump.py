@@ -49,7 +49,7 @@ _FOOTER_BYTES = _VERSION_BYTES + opcodes.CHECKSUM_BYTES
 _OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
 _OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
 _USUAL: Final = _OF_VALKEY_9 | {0, opcodes.NEWEST_REDIS_VERSION}
-_OF_REDIS_8_6: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
+_KNOWN: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
 
 _WRONG_FOOTER = CommandError("ERR DUMP payload version or checksum are wrong")
 _BAD_FORMAT = CommandError("ERR Bad data format")
@@ -70,12 +70,18 @@ def _with_footer(data: bytes, version: int) -> bytes:
     return data + crc64(data).to_bytes(opcodes.CHECKSUM_BYTES, "little")
 
 
-def accepted_versions(config: Config) -> Container[int]:
-    """The RDB versions of the payloads that a server with this configuration accepts."""
-    if not config.has("rdb-version-check"):
-        return _OF_REDIS_8_6 if config.version >= (8, 6) else _USUAL
-    if config.text("rdb-version-check") == "relaxed":
+def accepted_versions(config: Config, *, is_replayed: bool) -> Container[int]:
+    """The RDB versions of the payloads that a server with this configuration accepts.
+
+    Commands from the AOF or the primary may have any known version, since refusing them would lose keys.
+    """
+    check = config.text("rdb-version-check") if config.has("rdb-version-check") else None
+    if check == "relaxed":
         return range(1, 1 << 8 * _VERSION_BYTES)
+    if is_replayed or config.version >= (8, 6):
+        return _KNOWN
+    if check is None:
+        return _USUAL
     return _OF_VALKEY_9 if has(config.version, "valkey-9.0.0") else _OF_VALKEY_8
 
 

@@ -18,7 +18,7 @@ DIRECTIVES: Declarations = [
         "rdb-version-check",
         "strict",
         ("strict", "relaxed"),
-        "Whether RESTORE tries payloads of other RDB versions. Files of all known versions are always loaded.",
+        "Whether RESTORE tries payloads of other RDB versions. Files are not checked by this.",
         since="valkey-8.1.0",
     ),
 ]
