@@ -5,8 +5,12 @@ finds unused objects that refer to each other. A full collection looks at every 
 million keys, and the server does nothing else meanwhile. So after a full collection that has taken long, the
 objects that exist are exempted from later ones.
 
-Of the exempted objects, only those of clients need the collector, after the client has left. So when many
-such clients have left, one collection looks at all objects again.
+Python starts a collection when the number of objects has grown. If keys are deleted as fast as others are
+added, it does not, and the new keys would all wait for one long collection. So a timer also collects while
+many keys change.
+
+An ordinary client is freed without the collector when it leaves. If many exempted clients remain in memory
+anyway, one collection looks at all objects again.
 """
 
 from __future__ import annotations
@@ -14,8 +18,12 @@ from __future__ import annotations
 import asyncio
 import gc
 import time
-from collections.abc import Sequence
+import weakref
+from collections.abc import Callable, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.cli.chores import SlicedChores
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -26,10 +34,13 @@ _SURVIVALS = 5
 more new objects would come together until then, and the full collection would take longer.
 """
 _MOST_LEFT = 10_000
-"""When this many exempted clients have left, a collection looks at all objects again.
+"""When this many exempted clients have left but were not freed, a collection looks at all objects again.
 
 Until then, each of these clients still takes some kilobytes of memory.
 """
+_MANY_CHANGES = 1000
+_BUSY_INTERVAL_MS = 15
+"""The time between two collections of new objects while each such interval has `_MANY_CHANGES`."""
 
 
 class ShortCollections:
@@ -39,16 +50,32 @@ class ShortCollections:
         self._loop = loop
         self._servers = servers
         self._started_ns = 0
-        self._exempt: set[tuple[int, int]] = set()
-        """The clients at the last exemption: the index of the server, and the number of the session."""
-        self._left = 0
-        """How many exempted clients have left since a collection last looked at all objects."""
+        self._exempt: weakref.WeakSet[object] = weakref.WeakSet()
+        """The exempted connections that are still in memory."""
+        self._timed_ns = 0
+        """The duration of the timer's collections since its last full one."""
 
     def begin(self) -> None:
         """Start to watch Python's garbage collections, and let full ones run more often."""
         young, middle, _ = gc.get_threshold()
         gc.set_threshold(young, middle, _SURVIVALS)
         gc.callbacks.append(self._reported)
+
+    def attend(self, server: Server) -> None:
+        """Let a server work on large tables in slices, and collect often while many of its keys change."""
+        server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
+        server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
+
+    def _collect_new(self) -> None:
+        if not gc.isenabled():  # data is being loaded
+            return
+        if self._timed_ns > _LONG_NS // 2:
+            self._timed_ns = 0
+            gc.collect()
+            return
+        started_ns = time.perf_counter_ns()
+        gc.collect(1)
+        self._timed_ns += time.perf_counter_ns() - started_ns
 
     def _reported(self, phase: str, info: dict[str, Any]) -> None:
         if info["generation"] < 2:
@@ -62,15 +89,39 @@ class ShortCollections:
 
     def _exempt_all(self) -> None:
         gc.freeze()
-        clients = {
-            (place, each) for place, server in enumerate(self._servers) for each in server.state.sessions
-        }
-        self._left += len(self._exempt - clients)
-        self._exempt = clients
-        if self._left >= _MOST_LEFT:
-            self._left = 0
+        connected = 0
+        for server in self._servers:
+            connections = server.clients.connections
+            connected += len(connections)
+            # The newest come last, and all before an exempted one are exempted, too.
+            self._exempt.update(takewhile(lambda each: each not in self._exempt, reversed(connections)))
+        if len(self._exempt) - connected >= _MOST_LEFT:
+            self._exempt.clear()
             self._loop.call_soon(self._collect_all)
 
     def _collect_all(self) -> None:
         gc.unfreeze()
         gc.collect()
+
+
+class _ChangeWatch:
+    """Calls `collect` often while many keys of a server change. An idle server needs no timer for this."""
+
+    def __init__(self, server: Server, collect: Callable[[], None]) -> None:
+        self._server = server
+        self._keyspace = server.state.keyspace
+        self._collect = collect
+        self._seen_dirty = 0
+        self._is_busy = False
+
+    def check(self, now_ms: int) -> None:
+        """Begin to collect if many keys have changed. Called `hz` times a second."""
+        if self._keyspace.dirty != self._seen_dirty and not self._is_busy:
+            self._look()
+
+    def _look(self) -> None:
+        self._is_busy = abs(self._keyspace.dirty - self._seen_dirty) >= _MANY_CHANGES
+        if self._is_busy:
+            self._seen_dirty = self._keyspace.dirty
+            self._server.call_later(_BUSY_INTERVAL_MS, self._look)
+            self._collect()

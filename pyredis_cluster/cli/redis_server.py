@@ -277,7 +277,9 @@ def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
     """
     server.owns_process = True
     handle_continuing(loop, [server])
-    ShortCollections(loop, [server]).begin()
+    collections = ShortCollections(loop, [server])
+    collections.attend(server)
+    collections.begin()
     report_crashes(server.config, server.log)
 
 

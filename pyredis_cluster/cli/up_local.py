@@ -151,6 +151,7 @@ class LocalFleet:
         if not options.shape.is_cluster:
             found_group(options, plans)
         self._servers: list[UpServer] = []
+        self._collections = ShortCollections(loop, self._servers)
         self._clock: ServerClock = SystemClock()
         self._may_fail = node_config(options, plans[0]).text("enable-fault-command") != "no"
         time = self._make_movable(loop) if self._may_fail else None
@@ -159,7 +160,7 @@ class LocalFleet:
         self._nodes = [self._new_node(node) for node in plans]
         self._servers += [node.server for node in self._nodes]
         handle_continuing(loop, self._servers)
-        ShortCollections(loop, self._servers).begin()
+        self._collections.begin()
         self._cluster = LocalCluster(self._servers, primaries=options.shape.primaries)
 
     def _make_movable(self, loop: asyncio.AbstractEventLoop) -> Clock:
@@ -186,6 +187,7 @@ class LocalFleet:
         server = UpServer(
             config, network.loop, network=network, log=log, clock=self._clock, may_fail=self._may_fail
         )
+        self._collections.attend(server)
         server.shows_logo = config.flag("always-show-logo")
         if server.state.faults is not None:
             server.state.faults.server_group = self._server_group

@@ -474,8 +474,26 @@ class ClientConnection(asyncio.Protocol):
         if session is not None:
             if exc is not None and not session.is_closing:
                 self._server.clients.closed_by_peer(session, exc)
+            has_running_command = _has_running_command(session)
             session.leave()
             self._server.clients.disconnected(self, session)
             self._state.flush_outboxes()
+            if not has_running_command:
+                self._break_cycles(session)
         elif self._receiver is not None:
             self._receiver.lost()
+
+    def _break_cycles(self, session: Session) -> None:
+        """Let Python free a client without the garbage collector, from which it may have been exempted."""
+        self.session = self._transport = self._broken = session.transaction = None
+        self._parse = self._parser.parse
+        del session.call.session
+
+
+def _has_running_command(session: Session) -> bool:
+    """Whether a command of the client may go on after it has left, such as MIGRATE or a script."""
+    return bool(
+        session.gate & (gate.GATE_FROZEN | gate.GATE_BUSY | gate.GATE_DEBUG_COPY | gate.GATE_DEBUG_SYNC)
+        or (session.blocked is not None and not session.blocked.places)
+        or (session.transaction is not None and session.transaction.execution is not None)
+    )

@@ -15,10 +15,13 @@ import contextlib
 import select
 import socket
 from collections.abc import Callable
+from time import monotonic
 from typing import Any
 
 _READ_BYTES = 65536
 _ROUNDS_PER_DISPATCH = 16
+_DISPATCH_S = 0.005
+"""After this time no further round begins, so that timers get their share under heavy load."""
 _SOCKETS_PER_ROUND = 16
 """How many sockets are read before the replies to them are sent. Sending replies together wakes the client
 process only once. With a higher limit, the client process would wait too long for its first reply."""
@@ -104,6 +107,7 @@ class Poller:
         poll = self._epoll.poll
         find = self._transports.get
         fd = -1
+        end_s = monotonic() + _DISPATCH_S
         for _ in range(_ROUNDS_PER_DISPATCH):
             ready = poll(0)
             if not ready:
@@ -134,6 +138,8 @@ class Poller:
                     self._call_due()
                 for transport, data in unsent:
                     transport.write(data)
+            if monotonic() > end_s:
+                return
 
 
 class EpollTransport(asyncio.Transport):
@@ -320,7 +326,10 @@ class EpollTransport(asyncio.Transport):
         self._is_told = self._is_lost = self._is_closing = True
         self._poller.remove(self._fd)
         self._socket.close()
-        self._protocol.connection_lost(error)
+        # Drop the references to the protocol, so that both objects are freed without the garbage collector.
+        protocol, self._protocol = self._protocol, asyncio.Protocol()
+        self._data_received = self._protocol.data_received
+        protocol.connection_lost(error)
 
     def fail(self, error: Exception) -> None:
         """Report an exception of the protocol to the event loop, and close the connection."""
@@ -348,6 +357,7 @@ class EpollTransport(asyncio.Transport):
 
 
 def _name(ask: Any) -> Any:
-    with contextlib.suppress(OSError):
+    try:
         return ask()
-    return None
+    except OSError:
+        return None

@@ -80,10 +80,12 @@ class Network:
         """
         listener.setblocking(False)
         poller = self._poller
+        if poller is not None:
+            # On Linux, accepted sockets inherit this option.
+            _no_delay(listener)
 
         def serve(connection: socket.socket) -> None:
             if poller is not None:
-                _no_delay(connection)
                 EpollTransport(poller, connection, factory())
                 return
             task = self.loop.create_task(self._serve_by_loop(connection, factory))
@@ -249,6 +251,6 @@ class _AcceptingBoth:
         self._local.close()
 
 
-def _no_delay(connection: socket.socket) -> None:
-    if connection.family in (socket.AF_INET, socket.AF_INET6):
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+def _no_delay(sock: socket.socket) -> None:
+    if sock.family in (socket.AF_INET, socket.AF_INET6):
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -12,6 +12,10 @@ import pytest
 from pyredis_cluster.cli import pauses
 
 
+class FakeConnection:
+    """Stands for the connection of a client."""
+
+
 class FakeCollector:
     """Replaces the module `gc`, so that the tests do not change how garbage is collected in their process."""
 
@@ -60,14 +64,16 @@ def test_objects_are_exempted_after_a_long_full_collection(
     assert _collect(collector, monkeypatch, generation=2, ms=9) == ["freeze"]
 
 
-def test_all_objects_are_looked_at_when_many_exempted_clients_have_left(
+def test_all_objects_are_looked_at_when_many_exempted_clients_stay_in_memory(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sessions = dict.fromkeys(range(10_000))
-    server = SimpleNamespace(state=SimpleNamespace(sessions=sessions))
+    in_memory = [FakeConnection() for _ in range(10_000)]
+    sessions = dict.fromkeys([*in_memory, *(FakeConnection() for _ in range(10_000))])
+    server = SimpleNamespace(clients=SimpleNamespace(connections=sessions))
     pauses.ShortCollections(loop, [server]).begin()
     _collect(collector, monkeypatch, generation=2, ms=9)
-    sessions.pop(0)
+    while len(sessions) > 1:
+        sessions.popitem()
     _collect(collector, monkeypatch, generation=2, ms=9)
     loop.run_until_complete(asyncio.sleep(0))
     assert collector.calls == ["freeze"]

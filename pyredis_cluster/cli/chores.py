@@ -1,0 +1,48 @@
+"""Runs the chores of a server (`keyspace/chores.py`) in slices, between the requests of clients."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.keyspace.chores import Chores
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.server import Server
+
+_SLICE_NS: Final = 1_500_000
+
+
+class SlicedChores(Chores):
+    """Takes one step of each chore in turn. Like all timers, it waits while the server is frozen."""
+
+    def __init__(self, server: Server, exempt_from_collection: Callable[[], None]) -> None:
+        self._server = server
+        self._exempt_from_collection = exempt_from_collection
+        self._chores: deque[Iterator[None]] = deque()
+        self._is_scheduled = False
+
+    def add(self, steps: Iterator[None]) -> None:
+        self._chores.append(steps)
+        self._schedule()
+
+    def table_created(self) -> None:
+        self._exempt_from_collection()
+
+    def _schedule(self) -> None:
+        if self._chores and not self._is_scheduled:
+            self._is_scheduled = True
+            self._server.call_later(0, self._run_slice)
+
+    def _run_slice(self) -> None:
+        clock_ns = self._server.state.monotonic_ns
+        end_ns = clock_ns() + _SLICE_NS
+        self._is_scheduled = False
+        try:
+            while self._chores and clock_ns() < end_ns:
+                steps = self._chores.popleft()
+                if next(steps, "exhausted") is None:
+                    self._chores.append(steps)
+        finally:  # a chore that fails does not stop the others
+            self._schedule()
