@@ -10,7 +10,7 @@ from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.maintenance.replacement import (
     Schedule,
     begin_replacement,
-    drain,
+    drain, pause_writes,
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError
@@ -129,8 +129,7 @@ async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
     slots = driver.core.state.myself.slot_bits()
     server.work(driver.maintenance.begin_move, (slots,))
     try:
-        server.state.pauses.pause(pause_ms, all_commands=False)
-        await _result_of(server, lambda done: server.call_later(pause_ms, done, 0))
+        await _result_of(server, lambda done: pause_writes(server.state, pause_ms, lambda: done(0)))
         await promote(new, force=False, limit_s=_STEP_S)
         await until(lambda: _driver(old).is_replica, _STEP_S, "the old node is a replica")
     finally:

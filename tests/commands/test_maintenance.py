@@ -193,6 +193,8 @@ async def test_replacement_of_a_single_server():
     async with Server(config=ENABLED) as node, listener(node) as old, peer(node.port) as control:
         control.send(b"FAULT NODE %d REPLACE PAUSE 1000 GRACE 2\r\n" % node.port)
         assert (await notification(old))[0] == "MIGRATING"
+        assert await old.call("SET", "key", "before") == OK
+        assert await old.is_silent(0.55)
         old.send(b"SET key value\r\n")
         assert await old.is_silent(0.9)
         with pytest.raises(CommandError, match="already being replaced"):

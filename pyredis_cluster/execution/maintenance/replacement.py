@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 
+_NOTICE_MS: Final = 500
+"""The time from announcement to pause. go-redis cannot relax the timeout of a request that it has sent."""
 _CHECK_INTERVAL_MS: Final = 20
 _IN_PROGRESS = CommandError("ERR the node is already being replaced")
 
@@ -62,8 +64,17 @@ def replace_endpoint(server: ServerState, schedule: Schedule, done: Callable[[in
         done(closed)
 
     notifier.starting(b"MIGRATING")
-    server.pauses.pause(schedule.pause_ms, all_commands=False)
-    server.host.call_later(schedule.pause_ms, move_clients)
+    pause_writes(server, schedule.pause_ms, move_clients)
+
+
+def pause_writes(server: ServerState, pause_ms: int, done: Callable[[], object]) -> None:
+    """Give clients time to read the announcement, pause writes for `pause_ms`, and then call `done`."""
+
+    def pause() -> None:
+        server.pauses.pause(pause_ms, all_commands=False)
+        server.host.call_later(pause_ms, done)
+
+    server.host.call_later(_NOTICE_MS if pause_ms else 0, pause)
 
 
 def drain(server: ServerState, grace_s: int, done: Callable[[int], object]) -> None:
