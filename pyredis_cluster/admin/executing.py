@@ -73,14 +73,13 @@ class Executor:
     def _take_slot(self, step: TakeSlot) -> None:
         """Make a node the owner of a slot in one transaction, so that the slot always has an owner.
 
-        Raises ReplyError if ADDSLOTS fails. Errors of the other commands are ignored.
+        Raises ReplyError if ADDSLOTS or SETSLOT fails. Errors of DELSLOTS and BUMPEPOCH are ignored.
         """
         slot = step.slot
         requests: list[tuple[Word, ...]] = [
             ("MULTI",),
             ("CLUSTER", "DELSLOTS", slot),
             ("CLUSTER", "ADDSLOTS", slot),
-            *([("CLUSTER", "SETSLOT", slot, "STABLE")] if step.closes else []),
             ("CLUSTER", "BUMPEPOCH"),
             ("EXEC",),
         ]
@@ -91,7 +90,8 @@ class Executor:
             raise results[1]
         step.node.slots.add(slot)
         if step.closes:
-            step.node.close(slot)
+            # Not in the transaction: in Valkey, SETSLOT waits for the replicas.
+            self._take(CloseSlot(step.node, slot))
 
     def _forget(self, step: ForgetSlot) -> None:
         try:

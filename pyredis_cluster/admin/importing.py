@@ -10,7 +10,7 @@ from pyredis_cluster.admin.checking import check_cluster
 from pyredis_cluster.admin.environment import Environment
 from pyredis_cluster.admin.errors import AdminError, ReplyError, UnreachableError, UsageError
 from pyredis_cluster.admin.link import NOBODY, Credentials, Link, Word
-from pyredis_cluster.admin.live import info_field, keys_by_database, loaded, text_of
+from pyredis_cluster.admin.live import LiveCluster, info_field, keys_by_database, loaded, text_of
 from pyredis_cluster.admin.outcome import Outcome
 from pyredis_cluster.admin.topology import Node, Topology
 from pyredis_cluster.protocol.slots import key_slot
@@ -56,17 +56,36 @@ def import_keys(environment: Environment, address: Address, request: ImportReque
             raise AdminError(f"Source {request.source} replied with error:\n{error.text}") from None
 
 
-def _move_all(environment: Environment, source: Link, cluster: Topology, request: ImportRequest) -> int:
-    console = environment.console
+def _move_all(environment: Environment, source: Link, cluster: LiveCluster, request: ImportRequest) -> int:
     information = text_of(source.call("INFO"))
     if info_field(information, "cluster_enabled") == "1":
         raise AdminError("[ERR] The source node should not be a cluster node.")
+    others = [database for database in keys_by_database(information) if database]
+    taken = [database for database in others if _has_database(cluster, database)]
+    if left := ", ".join(str(database) for database in others if database not in taken):
+        environment.console.warning(f"*** Keys in other databases of the source stay there: DB {left}")
+    return sum(_move_database(environment, source, cluster, request, database) for database in (0, *taken))
+
+
+def _has_database(cluster: LiveCluster, database: int) -> bool:
+    """Whether all primaries have this database. Only those of Valkey 9 can have more than database 0."""
+    try:
+        for node in cluster.primaries:
+            cluster.call_in(node, database, "PING")
+    except ReplyError:
+        return False
+    return True
+
+
+def _move_database(
+    environment: Environment, source: Link, cluster: Topology, request: ImportRequest, database: int
+) -> int:
+    console = environment.console
+    if database:
+        source.call("SELECT", database)
     size = source.call("DBSIZE")
     total = size if isinstance(size, int) else 0
-    console.warning(f"*** Importing {total} keys from DB 0")
-    others = [str(database) for database in keys_by_database(information) if database]
-    if others:
-        console.warning(f"*** Keys in other databases of the source stay there: DB {', '.join(others)}")
+    console.warning(f"*** Importing {total} keys from DB {database}")
     owner = {slot: node for node in cluster.primaries for slot in node.slots}
     moved = 0
     cursor: Word = 0
@@ -76,7 +95,7 @@ def _move_all(environment: Environment, source: Link, cluster: Topology, request
             for key in keys:
                 target = owner[key_slot(key)]
                 console.write(f"Migrating {key.decode(errors='backslashreplace')} to {target}: ")
-                source.call(*_migrate_words(environment, request, key, target))
+                source.call(*_migrate_words(environment, request, key, target, database))
                 console.success("OK")
                 moved += 1
                 progress.advance()
@@ -92,9 +111,11 @@ def _scan(source: Link, cursor: Word) -> tuple[bytes, list[bytes]]:
             raise AdminError("[ERR] The source node sent an invalid reply to SCAN.")
 
 
-def _migrate_words(environment: Environment, request: ImportRequest, key: bytes, target: Node) -> list[Word]:
+def _migrate_words(
+    environment: Environment, request: ImportRequest, key: bytes, target: Node, database: int
+) -> list[Word]:
     return [
-        *("MIGRATE", target.address.host, target.address.port, key, 0, request.timeout_ms),
+        *("MIGRATE", target.address.host, target.address.port, key, database, request.timeout_ms),
         *environment.credentials.migrate_words(),
         *(("COPY",) if request.copies else ()),
         *(("REPLACE",) if request.replaces else ()),

@@ -203,7 +203,9 @@ def with_bind_of_file(options: UpOptions) -> UpOptions:
     """
     names = [_directive_name(line) for line in options.directives.split(b"\n")]
     if options.shape.is_cluster and "databases" in names:
-        raise UpError("--databases: the nodes of a cluster have one database.")
+        raise UpError(
+            "--databases: the nodes of a cluster have one database. Valkey 9 has --cluster-databases."
+        )
     if options.config_file and not options.bind:
         options = replace(options, bind=shared_config(options).words("bind"))
     if not options.shape.is_cluster and options.is_for_all_addresses:

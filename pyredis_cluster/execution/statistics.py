@@ -30,6 +30,7 @@ class Statistics:
     client_query_buffer_limit_disconnections: int = 0
     evicted_clients: int = 0
     evicted_scripts: int = 0
+    cluster_incompatible_ops: int = 0
     lazyfreed_objects: int = 0
     rdb_saves: int = 0
     rdb_consecutive_failures: int = 0

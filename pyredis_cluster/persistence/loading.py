@@ -37,6 +37,8 @@ class ReplicationNote:
     offset: int
     database: int
     """The database selected in the stream after `offset`."""
+    slot_marks: bytes = b""
+    """The slots that a primary of Valkey was migrating or importing."""
 
 
 def _ignore(line: str) -> None:
@@ -79,6 +81,7 @@ class KeyspaceSink:
         self._replid: str | None = None
         self._offset: int | None = None
         self._stream_database: int | None = None
+        self._slot_marks = b""
         self.keys_loaded = 0
         self.keys_expired = 0
         self.used_memory_bytes = 0
@@ -95,7 +98,7 @@ class KeyspaceSink:
             return None
         assert self._offset is not None
         assert self._stream_database is not None
-        return ReplicationNote(self._replid, self._offset, self._stream_database)
+        return ReplicationNote(self._replid, self._offset, self._stream_database, self._slot_marks)
 
     def select(self, db: int) -> None:
         """Put the following keys into database `db`. Raises RdbError if there are not enough databases."""
@@ -205,6 +208,8 @@ class KeyspaceSink:
             self._stream_database = _number(value)
         elif lower == b"repl-id" and len(value) == _REPLICATION_ID_CHARACTERS:
             self._replid = value.decode("latin-1")
+        elif lower == b"cluster-slot-states":
+            self._slot_marks = value
         elif lower == b"repl-offset":
             self._offset = _number(value)
 

@@ -229,8 +229,10 @@ class Engine:
         is_stale = server.gate & GATE_LINK_DOWN and not obeys
         if code.is_compatible:
             return _LINK_DOWN if is_stale else None
-        if ScriptFlag.NO_CLUSTER in flags and server.config.flag("cluster-enabled"):
-            return _NO_CLUSTER
+        if ScriptFlag.NO_CLUSTER in flags:
+            if server.config.flag("cluster-enabled"):
+                return _NO_CLUSTER
+            server.statistics.cluster_incompatible_ops += 1
         if is_stale and ScriptFlag.ALLOW_STALE not in flags:
             return _STALE
         if code.is_read_only:

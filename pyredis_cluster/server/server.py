@@ -183,6 +183,10 @@ class Server:
             self._load_certificates()
             if self.config.flag("cluster-enabled"):
                 self._join_cluster()
+            elif self.config.has("cluster-compatibility-sample-ratio"):
+                from pyredis_cluster.commands.newer.cluster.compatibility import sample_commands
+
+                sample_commands(self.state)
             self.listeners.open()
             if self.cluster is not None:
                 self.cluster.start()

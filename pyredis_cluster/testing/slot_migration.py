@@ -29,7 +29,16 @@ class SlotMigration:
     def open(self) -> None:
         """Mark the slot as importing at the target and as migrating at the source. Raises CommandError."""
         self.target.cluster.mark_importing(self.slot, self.source.node_id)
+        self._tell_replicas(self.target, b"IMPORTING", self.source)
         self.source.cluster.mark_migrating(self.slot, self.target.node_id)
+        self._tell_replicas(self.source, b"MIGRATING", self.target)
+
+    def _tell_replicas(self, node: ClusterNode, action: bytes, named: ClusterNode) -> None:
+        """Pass SETSLOT on to the replicas of `node` if it emulates Valkey, as the command does."""
+        server = node.server
+        if node.cluster.settings.is_valkey and server.state.replicas and not node.is_replica:
+            request = [b"CLUSTER", b"SETSLOT", b"%d" % self.slot, action, named.node_id.encode()]
+            server.work(server.state.replicas.replicate, (request,))
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
         """Move keys of the slot from the source to the target, in the order of their names.
@@ -67,3 +76,4 @@ class SlotMigration:
             pass
         for node in (self.target, self.source, *primaries):
             node.cluster.assign_slot(self.slot, self.target.node_id)
+            self._tell_replicas(node, b"NODE", self.target)

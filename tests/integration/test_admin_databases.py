@@ -9,7 +9,7 @@ from pyredis_cluster.protocol.slots import key_slot
 from tests.support.administration import ours, ours_as_json, spares
 from tests.support.cluster_programs import is_ok, until
 from tests.support.nodes import program
-from tests.support.servers import VALKEY_9_1
+from tests.support.servers import VALKEY_9_1, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 
@@ -31,9 +31,10 @@ def found(cluster):
     }
 
 
-def test_keys_of_all_databases_are_kept():
+@pytest.mark.parametrize("name", [VALKEY_9_1, "ours-valkey-9.1"])
+def test_keys_of_all_databases_are_kept(name):
     expected = dict.fromkeys(DATABASES, sorted(KEYS))
-    with spares(program(VALKEY_9_1), 3, "--cluster-databases", "4") as cluster:
+    with spares(program(name), 3, "--cluster-databases", "4") as cluster:
         addresses = [cluster.address(number) for number in range(3)]
         cluster.call(0, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         until(lambda: is_ok(cluster.servers[0]))
@@ -73,3 +74,11 @@ def test_keys_of_all_databases_are_kept():
 
         assert ours("rebalance", addresses[0], "--cluster-threshold", 0).code == 0
         assert found(cluster) == expected
+
+        with running(program(name)) as source:
+            for database in (3, 9):
+                with redis.Redis(port=source.port, db=database) as client:
+                    client.set("imported", "v")
+            printed = ours("import", addresses[0], "--cluster-from", f"127.0.0.1:{source.port}")
+        assert "stay there: DB 9" in printed.out
+        assert found(cluster) == expected | {3: [*expected[3], "imported"]}

@@ -23,6 +23,20 @@ _FLAGS = {b"novalues": b"HSCAN", b"noscores": b"ZSCAN"}
 """The options without an argument, and the command that has each."""
 
 
+def check_key_option(name: bytes, argument: bytes | None = None) -> None:
+    """Raise the error that Valkey's SCAN has for this option, if any."""
+    flag = name.lower()
+    if flag in _FLAGS:
+        raise _misplaced(flag)
+    scan_options([name] if argument is None else [name, argument], takes_type=True)
+    if flag == b"type" and argument is not None and argument.lower() not in _TYPES:
+        raise CommandError(b"ERR unknown type name '%s'" % argument)
+
+
+def _misplaced(flag: bytes) -> CommandError:
+    return CommandError(b"ERR %s option can only be used in %s" % (flag.upper(), _FLAGS[flag]))
+
+
 def _places(name: bytes, argv: list[bytes], cursor_at: int) -> Iterator[int]:
     """The indexes in `argv` at which `name` is an option, and not the argument of one."""
     at = cursor_at + 1
@@ -59,7 +73,6 @@ def _with_flag(handler: Handler, flag: bytes) -> Handler:
 
 def _refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
     """Wrap a scan that lacks the option `flag`: the error names the command that has it."""
-    refusal = CommandError(b"ERR %s option can only be used in %s" % (flag.upper(), _FLAGS[flag]))
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         try:
@@ -68,7 +81,7 @@ def _refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
             if error is SYNTAX_ERROR and (at := next(_places(flag, argv, cursor_at), None)):
                 # An invalid option before the flag is reported first.
                 scan_options(argv[cursor_at + 1 : at], takes_type=cursor_at == 1)
-                raise refusal from None
+                raise _misplaced(flag) from None
             raise
 
     return run
@@ -82,7 +95,7 @@ def _with_known_types(handler: Handler) -> Handler:
             if argv[at + 1].lower() not in _TYPES:
                 scan_cursor(argv[1])
                 scan_options(argv[2:at], takes_type=True)
-                raise CommandError(b"ERR unknown type name '%s'" % argv[at + 1])
+                check_key_option(argv[at], argv[at + 1])
         return handler(call, argv)
 
     return run

@@ -11,7 +11,7 @@ from pyredis_cluster.protocol.slots import key_slot
 sort = Additions("generic")
 
 
-def _leaves_slot(pattern: bytes, key: bytes) -> bool:
+def leaves_slot(pattern: bytes, key: bytes) -> bool:
     """Whether keys that match `pattern` may be in another slot than `key`."""
     if b"*" not in pattern:
         return key_slot(pattern) != key_slot(key)
@@ -20,5 +20,5 @@ def _leaves_slot(pattern: bytes, key: bytes) -> bool:
     return not closing or not tag or b"*" in before + tag or key_slot(tag) != key_slot(key)
 
 
-sort.since("7.4.0,valkey-8.0.0", "SORT")(partial(run_sort, leaves_slot=_leaves_slot, may_store=True))
-sort.since("7.4.0,valkey-8.0.0", "SORT_RO")(partial(run_sort, leaves_slot=_leaves_slot, may_store=False))
+sort.since("7.4.0,valkey-8.0.0", "SORT")(partial(run_sort, leaves_slot=leaves_slot, may_store=True))
+sort.since("7.4.0,valkey-8.0.0", "SORT_RO")(partial(run_sort, leaves_slot=leaves_slot, may_store=False))

@@ -145,6 +145,9 @@ class ClusterDriver(Cluster):
         self.flush()
         self.tick()
 
+    def adopt_marks(self, marks: bytes) -> None:
+        """Called after a full sync with the primary's marks of moving slots. Only Valkey uses them."""
+
     def wake(self) -> None:
         """Read the bus again after a freeze, and ask other nodes for changes before clients are served."""
         self._state.update_time()

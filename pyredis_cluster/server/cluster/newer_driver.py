@@ -11,12 +11,13 @@ from pyredis_cluster.cluster.ready import Ready, SlotsReleased
 from pyredis_cluster.cluster.redirect import Query
 from pyredis_cluster.execution.interfaces.newer_cluster import NewerCluster, SlotChange
 from pyredis_cluster.execution.slot_statistics import SlotStatistics
-from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.errors import CROSS_SLOT, CommandError
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.replication.primary import ReplicaState
 from pyredis_cluster.server.cluster.databases import across_databases
 from pyredis_cluster.server.cluster.driver import ClusterDriver
 from pyredis_cluster.server.cluster.shutdown import ShutdownModifiers
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
@@ -37,6 +38,19 @@ class NewerDriver(ClusterDriver, NewerCluster):
         self.slot_statistics = SlotStatistics(server.state)
         super().__init__(*args, **options)
         self._shutdown = ShutdownModifiers(server, self._cluster)
+        server.persistence.stream_notes = self._notes_for_replicas
+
+    def _notes_for_replicas(self) -> list[tuple[bytes, bytes]]:
+        marks = shards.describe_marks(self._cluster)
+        return [(b"cluster-slot-states", marks)] if marks and self.settings.is_valkey else []
+
+    def adopt_marks(self, marks: bytes) -> None:
+        if self.settings.is_valkey:
+            shards.load_marks(self._cluster, marks)
+
+    def refusal_of_crossing(self, slot: int) -> CommandError:
+        is_checked_first = has(self._state.version, "8.4.0,valkey-9.0.0")
+        return CROSS_SLOT if is_checked_first else super().refusal_of_crossing(slot)
 
     def _apply(self, ready: Ready) -> None:
         for delivery in ready.deliveries:

@@ -281,6 +281,8 @@ class IncomingData:
         self._arriving = None
         self.lacks_data = False
         note = self._server.loading.replication_note
+        if note is not None and self._server.cluster is not None:
+            self._server.cluster.adopt_marks(note.slot_marks)
         self._done(note.database if note is not None else 0)
 
     def _swap(self, fresh: Keyspace) -> None:

@@ -45,6 +45,8 @@ class Snapshots(interface.Snapshots):
         state = server.state
         self.last_save_s = state.keyspace.now_ms // 1000
         self.last_save_ok = True
+        self.stream_notes: Callable[[], list[tuple[bytes, bytes]]] = list
+        """Returns further AUX fields for replicas."""
         self.stream_database: Callable[[], int | None] = _no_stream
         """Returns the database that is selected at the end of the replication stream, to save it in the file.
 
@@ -237,6 +239,7 @@ class Snapshots(interface.Snapshots):
                 (b"repl-stream-db", b"%d" % database),
                 (b"repl-id", state.replication.replid.encode()),
                 (b"repl-offset", b"%d" % state.replication.offset),
+                *self.stream_notes(),
             ]
         name = b"aof-base" if self._server.config.version >= (7, 0) else b"aof-preamble"
         return [*notes, (name, b"%d" % aof_base)]

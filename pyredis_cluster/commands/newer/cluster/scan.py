@@ -17,6 +17,7 @@ from zlib import crc32
 
 from pyredis_cluster.commands.cluster_changes import parse_slot
 from pyredis_cluster.commands.newer.cluster import newer_node
+from pyredis_cluster.commands.newer.scans import check_key_option
 from pyredis_cluster.commands.scan_options import scan_options
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
@@ -127,7 +128,8 @@ def _parse_options(words: list[bytes]) -> _Options:
                 raise CommandError("ERR SLOT option can only be specified once")
             slot = parse_slot(*value)
             continue
-        if name.lower() == b"match" and value:
+        check_key_option(name, *value)
+        if name.lower() == b"match":
             pattern_slot = _slot_of_pattern(*value)
         of_scan += [name, *value]
     return _Options(*scan_options(of_scan, takes_type=True), slot, pattern_slot)
