@@ -176,10 +176,18 @@ def _object(call: Call, argv: list[bytes]) -> Reply:
     idle_s = max(call.keyspace.lru_clock - value.lru, 0)
     text = (
         f"Value at:0x{id(value):012x} refcount:{refcount(call, value)} encoding:{value.encoding().decode()} "
-        f"serializedlength:{serialized_bytes(value)} lru:{value.lru & ACCESS_CLOCK_MASK} "
+        f"serializedlength:{_serialized_length(value)} lru:{value.lru & ACCESS_CLOCK_MASK} "
         f"lru_seconds_idle:{idle_s}"
     )
     return Status((text + _quicklist(value)).encode())
+
+
+def _serialized_length(value: Value) -> int:
+    if not value.is_vector_set:
+        return serialized_bytes(value)
+    from pyredis_cluster.persistence.rdb.vector_sets import encode_vector_set
+
+    return sum(map(len, encode_vector_set(value, compress=False)))
 
 
 def _quicklist(value: Value) -> str:

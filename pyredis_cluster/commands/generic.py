@@ -14,6 +14,7 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 generic = Group("generic", Category.KEYSPACE)
 
+_CANNOT_COPY = CommandError("ERR not supported for this module key")
 _SAME_OBJECT = CommandError("ERR source and destination objects are the same")
 _MOVE_IN_CLUSTER = CommandError("ERR MOVE is not allowed in cluster mode")
 _SUM_OVER_SHARDS = ("request_policy:multi_shard", "response_policy:agg_sum")
@@ -273,9 +274,11 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     if value is None:
         return 0
     old = target.write_any(destination)
+    if old is not None and not may_replace:
+        return 0
+    if value.is_vector_set:
+        raise _CANNOT_COPY
     if old is not None:
-        if not may_replace:
-            return 0
         target.discard_replaced(destination)
     target.add(destination, value.copy())
     when_ms = db.expires.get(source)

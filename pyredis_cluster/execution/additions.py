@@ -47,13 +47,14 @@ class Traits(TypedDict, total=False):
     get_keys: GetKeys
     key_flags_of: KeyFlagsOf
     tips: tuple[str, ...]
+    summary: str
     syntax: str
     complexity: str
     deprecated_since: str
     replaced_by: str
 
 
-_OF_DOCS = ("syntax", "complexity", "deprecated_since", "replaced_by")
+_OF_DOCS = ("summary", "syntax", "complexity", "deprecated_since", "replaced_by")
 
 
 @dataclass(slots=True)
@@ -137,5 +138,5 @@ def with_additions(
 
 def _place(table: dict[bytes, Command], name: str) -> tuple[dict[bytes, Command], bytes]:
     """The dictionary for the command or subcommand with this name, and its key there."""
-    parent, _, subname = name.encode().partition(b"|")
+    parent, _, subname = name.lower().encode().partition(b"|")
     return (table[parent].subcommands, subname) if subname else (table, parent)

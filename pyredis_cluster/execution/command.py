@@ -137,6 +137,8 @@ class Docs:
     syscmd: bool = False
     version: Version = DEFAULT
     """The Redis version to describe. Changes in later versions are not shown."""
+    module: str = ""
+    """The module that has the command. Such a command may have an upper-case name."""
 
     @property
     def shown_history(self) -> list[tuple[str, str]]:

@@ -53,10 +53,13 @@ def document(command: Command) -> dict[str, Reply]:
     found: dict[str, Reply] = {}
     if docs.summary:
         found["summary"] = docs.summary
-    found["since"] = first_release(docs.version, command.since)
+    if docs.summary or not docs.module:  # a module may leave its commands undocumented
+        found["since"] = first_release(docs.version, command.since)
     found["group"] = command.group
     if docs.complexity:
         found["complexity"] = docs.complexity
+    if docs.module:
+        found["module"] = docs.module
     flags = [Status(b"deprecated")] if docs.deprecated_since else []
     if docs.syscmd:
         flags.append(Status(b"syscmd"))

@@ -245,7 +245,7 @@ class Faults:
     def execute(self, session: Session, argv: list[bytes]) -> None:
         """Run a request. If a fault applies to it, reply wrongly or close the connection instead."""
         entry = self._server.table.find(argv)
-        name = entry.command.name if entry is not None else argv[0].decode("latin-1").lower()
+        name = entry.command.name.lower() if entry is not None else argv[0].decode("latin-1").lower()
         keys = [argv[at] for at in gate.key_positions(entry, argv)] if entry is not None else []
         fault = self._choose(name, keys)
         if fault is None:

@@ -126,7 +126,8 @@ def _key_mode(command: Command) -> int:
         return OTHER_KEYS
     spec = command.keys[0]
     is_first = isinstance(spec, KeyRange) and spec.begin == 1 and spec.last == 0
-    return ONE_KEY if is_first else OTHER_KEYS
+    # With arity -1, which commands of modules may have, a request can lack its key.
+    return ONE_KEY if is_first and command.arity != -1 else OTHER_KEYS
 
 
 def _key_slice(command: Command) -> slice | None:
@@ -199,7 +200,7 @@ class CommandTable:
         `name` itself if it is unknown.
         """
         entry = self.entries.get(name.lower())
-        return name.lower() if entry is None else entry.command.name.encode()
+        return name.lower() if entry is None else entry.command.name.lower().encode()
 
     def rename(self, name: bytes, new_name: bytes) -> None:
         """Change the name of a command, or disable it with an empty new name (`rename-command`).

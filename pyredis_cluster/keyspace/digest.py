@@ -10,6 +10,7 @@ Source: xorObjectDigest and computeDatasetDigest of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import reduce
 from hashlib import sha1
 from typing import TYPE_CHECKING, cast
 
@@ -26,9 +27,10 @@ from pyredis_cluster.protocol.doubles import format_double_by_digits
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
+    from pyredis_cluster.keyspace.types.vector_set import VectorSet
 
 _SIZE = 20
-_TYPE_NUMBERS = {b"string": 0, b"list": 1, b"set": 2, b"zset": 3, b"hash": 4, b"stream": 6}
+_TYPE_NUMBERS = {b"string": 0, b"list": 1, b"set": 2, b"zset": 3, b"hash": 4, b"vectorset": 5, b"stream": 6}
 
 
 def keyspace_digest(keyspace: Keyspace) -> bytes:
@@ -71,6 +73,9 @@ def _value(digest: int, value: Value, expires: bool) -> int:
             digest = _chain(digest, b"%d.%d" % (ms, seq))
             for part in item:
                 digest = _chain(digest, part)
+    elif value.is_vector_set:
+        sequences = (_bytes(reduce(_chain, parts, 0)) for parts in cast("VectorSet", value).digest_parts())
+        digest = _add(digest, _bytes(reduce(_add, sequences, 0)))
     else:
         raise TypeError(f"no digest of {value.type_name!r}")
     return _add(digest, b"!!expire!!") if expires else digest

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -35,6 +36,8 @@ class EncodingLimits:
     stream_idmp_duration: int = 0
     stream_idmp_maxsize: int = 0
     """Settings that new streams get; 0 in versions without XADD IDMP."""
+    vector_set_uids: Iterator[int] | None = None
+    """The numbers that new vector sets get; None in versions without vector sets."""
 
     def new_producers(self) -> Producers | None:
         """The `producers` of a new stream."""

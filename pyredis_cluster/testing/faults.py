@@ -273,7 +273,7 @@ def _words(words: str | Iterable[str]) -> frozenset[str]:
 def _check_commands(names: Iterable[str], table: CommandTable) -> None:
     for name in names:
         entry = table.find(name.encode().split(b"|"))
-        if entry is None or entry.command.name != name:
+        if entry is None or entry.command.name.lower() != name:
             raise ValueError(f"this server has no command {name!r}")
 
 

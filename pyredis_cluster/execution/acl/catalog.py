@@ -101,7 +101,7 @@ class Catalog:
 
     def bit_of(self, command: Command) -> int:
         """The bit that stands for a command in a set of commands. Its subcommands have their own bits."""
-        return self._bits[command.name.encode()]
+        return self._bits[command.name.lower().encode()]
 
     def members(self, category_name: bytes) -> CommandSet:
         """The commands of a category, each with all its subcommands. Raises UnknownNameError."""

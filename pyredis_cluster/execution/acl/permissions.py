@@ -88,7 +88,7 @@ def _allows_command(catalog: Catalog, selector: Selector, command: Command) -> b
 
 
 def _allows_first_argument(selector: Selector, command: Command, argv: list[bytes]) -> bool:
-    allowed = selector.first_arguments.get(command.name.encode())
+    allowed = selector.first_arguments.get(command.name.lower().encode())
     return allowed is not None and len(argv) > 1 and argv[1].lower() in allowed
 
 

@@ -8,6 +8,7 @@ Each value is written in the oldest form that can hold all of it, so that old se
     2     set, except intsets                           length, string for each member
     4     hash                                          length, string and string for each field
     5     sorted set                                    length, string and double for each, last member first
+    7     vector set                                    see `vector_sets`
     11    intset                                        string of: width, count (4 bytes each), integers
     15    stream                                        see `encode_stream`; 19 and 21 hold more
     22-25 hash with fields that expire                  see `field_times`
@@ -65,6 +66,10 @@ def encode_value(value: Value, compress: bool) -> tuple[int, Iterable[bytes]]:
         return opcodes.TYPE_ZSET_2, _scored(value, compress)
     if isinstance(value, Stream):
         return encode_stream(value, compress)
+    if value.is_vector_set:
+        from pyredis_cluster.persistence.rdb.vector_sets import encode_vector_set
+
+        return opcodes.TYPE_MODULE_2, encode_vector_set(value, compress)
     raise TypeError(f"no serialized form of {value.type_name!r}")
 
 

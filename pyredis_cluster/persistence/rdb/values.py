@@ -398,7 +398,11 @@ def _stream(form: int) -> _Loader:
 
 
 def _module(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
-    number, _ = read_length(data, position)
+    number, start = read_length(data, position)
+    if number == opcodes.VECTOR_SET_MODULE and limits.vector_set_uids is not None:
+        from pyredis_cluster.persistence.rdb.vector_sets import read_vector_set
+
+        return read_vector_set(data, start, next(limits.vector_set_uids))
     name = module_name(number)
     raise RdbError(
         f"The RDB file contains module data I can't load: no matching module type '{name}'", position

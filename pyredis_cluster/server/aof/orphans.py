@@ -6,6 +6,7 @@ server refuses to start as long as the files hold data.
 
 from __future__ import annotations
 
+import itertools
 import re
 from typing import TYPE_CHECKING, Final
 
@@ -52,7 +53,8 @@ def holds_data(content: bytes | memoryview) -> bool:
     try:
         if not bytes(content[:6]).startswith(RDB_MAGICS):
             return bool(CommandReader(content).read(1))
-        RdbReader(content, _NoData(), EncodingLimits(), check_crc=False).advance(len(content))
+        limits = EncodingLimits(vector_set_uids=itertools.count())
+        RdbReader(content, _NoData(), limits, check_crc=False).advance(len(content))
     except (_DataFoundError, RdbError, AofFormatError):
         return True
     return False
