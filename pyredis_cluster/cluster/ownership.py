@@ -61,6 +61,7 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
     # Redis ignores claims to slots that it is importing: only CLUSTER SETSLOT changes their owner.
     importing = 0 if state.settings.is_valkey else bitmap.of_few(state.importing_from)
     taken = claimed_bits & ~owned_bits & ~importing & ~_firmly_owned(state, config_epoch)
+    taken |= claimed_bits & state.granted.get(claimant.node_id, 0) & me.slot_bits()
     lost_with_keys = [slot for slot in bitmap.bits(taken & me.slot_bits()) if state.keys_in_slot(slot)]
     lost_by_us = (taken & my_primary.slot_bits()).bit_count() if my_primary is not None else 0
     if taken:

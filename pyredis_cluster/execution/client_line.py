@@ -98,7 +98,7 @@ def client_flags(session: Session) -> bytes:
     marks = (
         (session.is_monitor, b"O"),
         (session.gate & gate.GATE_REPLICA, b"S"),
-        (session.obeys, b"M"),
+        (session.obeys, session.link_flags),
         (is_subscribed(session), b"P"),
         (session.transaction is not None, b"x"),
         (session.gate & (gate.GATE_BLOCKED | gate.GATE_POSTPONED), b"b"),
@@ -111,6 +111,7 @@ def client_flags(session: Session) -> bytes:
         (session.is_readonly, b"r"),
         (session.no_evict, b"e"),
         (session.no_touch, b"T"),
+        (session.is_internal, b"I"),
         (session.gate & gate.GATE_IMPORT_SOURCE, b"I"),
     )
     return b"".join([letter for is_set, letter in marks if is_set]) or b"N"

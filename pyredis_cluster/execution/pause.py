@@ -20,12 +20,13 @@ if TYPE_CHECKING:
 
 
 class PausePurpose(Enum):
-    """Why clients are paused: for CLIENT PAUSE, a shutdown or a failover."""
+    """Why clients are paused: for CLIENT PAUSE, a shutdown, a failover or a slot migration."""
 
     CLIENT = auto()
     """For CLIENT PAUSE."""
     SHUTDOWN = auto()
     FAILOVER = auto()
+    SLOT_MIGRATION = auto()
 
 
 class _Pause(NamedTuple):

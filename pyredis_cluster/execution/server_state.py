@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.replication_roles import ReplicationRoles
     from pyredis_cluster.execution.interfaces.scripting import Scripting
     from pyredis_cluster.execution.interfaces.sentinel import Sentinel
+    from pyredis_cluster.execution.interfaces.slot_migrations import SlotMigrations
     from pyredis_cluster.execution.interfaces.snapshots import Snapshots
     from pyredis_cluster.execution.maintenance.notifier import Notifier
     from pyredis_cluster.execution.tracking import Tracking
@@ -168,6 +169,8 @@ class ServerState:
         self.gate = 0
         self.meters: tuple[Meter, ...] = ()
         self.cluster: Cluster | None = None
+        self.slot_migrations: SlotMigrations | None = None
+        """None unless this is a cluster node of a version with atomic slot migration."""
         self.served_slots: ServedSlots | None = None
         self.faults: Faults | None = None
         """The faults that tests have requested; None without `enable-fault-command`."""
@@ -349,12 +352,14 @@ class ServerState:
             self._notify(db.index, key, event)
 
     def flushed(self) -> None:
-        """Tell clients with client-side caching that all keys are invalid.
+        """Tell clients with client-side caching that all keys are invalid, and end slot migrations.
 
         Must be called after databases were emptied, or after their keys were replaced by those of a primary.
         """
         if self.tracking is not None:
             self.tracking.flushed()
+        if self.slot_migrations is not None:
+            self.slot_migrations.data_dropped()
 
     def _notify(self, database: int, key: bytes, event: bytes) -> None:
         if self.notify_flags & NOTIFY_KEYSPACE:

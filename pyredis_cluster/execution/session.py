@@ -61,6 +61,8 @@ class Session:
 
     obeys = False
     """Whether requests run even if this server does not serve their slots (`ReplaySession`)."""
+    link_flags = b"M"
+    """The flags in CLIENT LIST of a session that obeys."""
     is_script = False
     """Whether the requests are the commands of scripts."""
 
@@ -87,6 +89,7 @@ class Session:
         "is_authenticated",
         "is_closing",
         "is_dirty_cas",
+        "is_internal",
         "is_monitor",
         "is_readonly",
         "is_unix_socket",
@@ -159,6 +162,8 @@ class Session:
         self.no_evict = False
         self.no_touch = False
         self.is_monitor = False
+        self.is_internal = False
+        """Whether the client has logged in as another node of the cluster (Redis 8)."""
         self.is_authenticated = True
         self.on_authentication: Callable[[bool], None] = _ignore
         """Called when the client may, or may no longer, send requests of any size."""

@@ -51,6 +51,8 @@ class Statistics:
     acl_denials: dict[Reason, int] = field(default_factory=lambda: dict.fromkeys(Reason, 0))
     errors: dict[bytes, int] = field(default_factory=dict)
     """Maps error codes to the number of replies with them."""
+    slot_import_bytes: int = 0
+    slot_export_bytes: int = 0
 
     @property
     def all_input_bytes(self) -> int:

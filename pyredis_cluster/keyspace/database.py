@@ -196,6 +196,8 @@ class Database:
     def expire(self, key: bytes) -> None:
         """Delete an expired key, count it for INFO, publish the event `expired`, and propagate the DEL."""
         keyspace = self.keyspace
+        if keyspace.hidden is not None and keyspace.hidden.delays_expiry(self, key):
+            return
         is_lazy = keyspace.lazy_free.expire
         keyspace.lazy_free.note(self.discard(key), lazily=is_lazy)
         keyspace.expired_keys += 1

@@ -50,7 +50,15 @@ class Evictor:
         """The next key to evict, with its database. None if the policy permits no key."""
         if self._policy == "noeviction":
             return None
-        return self._pick_at_random() if self._score is None else self._pick_best()
+        picked = self._pick_at_random() if self._score is None else self._pick_best()
+        hidden = self._keyspace.hidden
+        if hidden is None or picked is None or not hidden.hides(picked[1]):
+            return picked
+        # Keys that are being imported must stay. Take the oldest other key instead.
+        for db in self._keyspace.databases:
+            for key in hidden.visible(db.expires if self._is_volatile else db.values):
+                return db, key
+        return None
 
     def _pick_at_random(self) -> tuple[Database, bytes] | None:
         databases = self._keyspace.databases

@@ -138,6 +138,8 @@ class TimedDatabase(Database):
             if self.due_ms.get(key) != when_ms:
                 continue
             del self.due_ms[key]
+            if self.keyspace.hidden is not None and self.keyspace.hidden.delays_expiry(self, key):
+                continue
             value = self.values.get(key)
             if value.__class__ is not TimedHash:
                 continue

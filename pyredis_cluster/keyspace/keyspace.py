@@ -22,6 +22,7 @@ Then a command that has changed `dirty` must be propagated.
 UNSETTLED = 2
 
 if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.hidden_slots import HiddenSlots
     from pyredis_cluster.system import Random
 
 ACCESS_CLOCK_MASK = (1 << 24) - 1
@@ -55,6 +56,7 @@ class Keyspace:
         "expires_on_access",
         "expiry_paused",
         "frequency",
+        "hidden",
         "hits",
         "is_lfu",
         "is_lrm",
@@ -111,6 +113,8 @@ class Keyspace:
         self.random = random
         self.slotted = slotted
         """Whether keys are also indexed by hash slot (cluster mode)."""
+        self.hidden: HiddenSlots | None = None
+        """The slots that are being imported by atomic slot migration; None if there are none."""
         self.touch_lfu: Callable[[int], int] | None = None
         """Returns the access field after one more access; None if that is simply `lru_clock`."""
         self.preserve: WriteObserver | None = None

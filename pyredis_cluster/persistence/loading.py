@@ -87,6 +87,8 @@ class KeyspaceSink:
         self.used_memory_bytes = 0
         """The memory that the data took on the server that wrote it; 0 if unknown."""
         self.function_codes: list[bytes] = []
+        self.migration_task = b""
+        """The slot migration that a node of Redis 8.4 was running when it wrote the data."""
         self.select(0)
         if keyspace.databases[0].expires_fields:
             self._entry, self.entry = self.entry, self._entry_with_times  # type: ignore[method-assign]
@@ -210,6 +212,8 @@ class KeyspaceSink:
             self._replid = value.decode("latin-1")
         elif lower == b"cluster-slot-states":
             self._slot_marks = value
+        elif lower == b"cluster-asm-task":
+            self.migration_task = value
         elif lower == b"repl-offset":
             self._offset = _number(value)
 

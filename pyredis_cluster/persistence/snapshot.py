@@ -8,7 +8,7 @@ change.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Sequence
 from typing import Final, Protocol, cast
 
 from pyredis_cluster.keyspace.chores import MANY_KEYS, freeing
@@ -51,10 +51,13 @@ class _Frozen:
 
     __slots__ = ("database", "expires", "unsaved")
 
-    def __init__(self, db: Database) -> None:
+    def __init__(self, db: Database, slots: Sequence[int] | None) -> None:
         self.database = db.index
-        self.unsaved = cast("dict[bytes, Value | None]", db.values.copy())
-        db.table_copied()
+        if slots is None or db.slot_keys is None:
+            self.unsaved = cast("dict[bytes, Value | None]", db.values.copy())
+            db.table_copied()
+        else:
+            self.unsaved = {key: db.values[key] for slot in slots for key in db.slot_keys[slot] or ()}
         self.expires = db.expires.copy()
         db.unsaved = self.unsaved
 
@@ -89,12 +92,16 @@ class Snapshot:
     Call `next_piece` until it returns None, or `abandon` to end the snapshot early.
     """
 
-    def __init__(self, keyspace: Keyspace, form: Format) -> None:
-        """Copy the tables of all databases, but not the values in them. O(keys), in fast C code."""
+    def __init__(self, keyspace: Keyspace, form: Format, *, slots: Sequence[int] | None = None) -> None:
+        """Copy the tables of all databases, but not the values in them. O(keys), in fast C code.
+
+        With `slots`, the snapshot only has the keys of these slots.
+        """
         assert keyspace.preserve is None, "another snapshot is being taken"
         self._keyspace = keyspace
         self._form = form
-        self._databases = [_Frozen(db) for db in keyspace.databases if db.values]
+        tables = [_Frozen(db, slots) for db in keyspace.databases if db.values]
+        self._databases = [each for each in tables if each.unsaved]
         self._early: dict[_Frozen, list[bytes]] = {}
         """Entries that were written early because their values were about to change."""
         self._large: _Large | None = None

@@ -42,7 +42,7 @@ from pyredis_cluster.server.system_clock import SystemClock
 from pyredis_cluster.server.tls.tls import Tls
 from pyredis_cluster.server.unsupported import check_supported
 from pyredis_cluster.server.users import load_users
-from pyredis_cluster.version import DEFAULT
+from pyredis_cluster.version import DEFAULT, has
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.server.cluster.driver import ClusterDriver
+    from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
     from pyredis_cluster.server.faults.network import FaultyNetwork
     from pyredis_cluster.server.migrate import Migrations
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
@@ -123,6 +124,7 @@ class Server:
         self.persistence = Snapshots(self)
         self.append_only = AppendOnlyFile(self)
         self.cluster: ClusterDriver | None = None
+        self.slot_migrations: MigrationDriver | None = None
         self.sentinel: SentinelDriver | None = None
         self._programs = programs
         self.migrations: Migrations | None = None
@@ -271,6 +273,8 @@ class Server:
         self.append_only.loaded()
         if self.cluster is not None and not self.stopped.is_set():
             check_databases(self)
+            if self.slot_migrations is not None:
+                self.slot_migrations.data_loaded()
             self.cluster.data_loaded()
 
     @property
@@ -310,6 +314,10 @@ class Server:
         self.freezer.may_thaw = self.cluster.is_up_to_date
         self.freezer.on_thaw.append(self.cluster.bus.thaw)
         self.stopping.on_stop.append(self.cluster.save_rest)
+        if has(self.config.version, "8.4.0,valkey-9.0.0"):
+            from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
+
+            self.slot_migrations = MigrationDriver(self, self.cluster)
 
     def call_later(self, delay_ms: float, callback: Callable[..., object], *args: Any) -> Timer:
         """After a delay, and not during a freeze, update the clock, run a callback, and flush the output."""
@@ -374,6 +382,8 @@ class Server:
         self.replication_roles.clock_moved(now_ms)
         if self.cluster is not None:
             self.cluster.core.clock_moved()
+        if self.slot_migrations is not None:
+            self.slot_migrations.clock_moved(now_ms)
         if self.sentinel is not None:
             self.sentinel.core.clock_moved()
 
@@ -461,6 +471,8 @@ class Server:
         self.replication_roles.release()
         if self.migrations is not None:
             self.migrations.release()
+        if self.slot_migrations is not None:
+            self.slot_migrations.release()
         self.loading.abort()
         self.background.abandon()
         self.append_only.release()

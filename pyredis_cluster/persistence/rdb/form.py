@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal
 
+from pyredis_cluster.persistence.rdb.opcodes import VALKEY_VERSION
 from pyredis_cluster.persistence.rdb.writer import RdbWriter, file_version
 from pyredis_cluster.persistence.snapshot import Snapshot
 
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.value import Value
+    from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
 
 Access = Literal["none", "idle", "frequency"]
 
@@ -39,6 +41,8 @@ class RdbOptions:
     notes: Sequence[tuple[bytes, bytes]] = ()
     functions: Sequence[bytes] = ()
     access: Access = "none"
+    slot_imports: Sequence[SlotImport] = ()
+    """Unfinished imports of slots, which only the format of Valkey 9 can hold."""
 
 
 class _RdbForm:
@@ -50,7 +54,7 @@ class _RdbForm:
         self.writer = writer = RdbWriter(
             compress=options.compress,
             checksum=options.checksum,
-            version=_version(keyspace, bool(options.functions)),
+            version=VALKEY_VERSION if options.slot_imports else _version(keyspace, bool(options.functions)),
         )
         self.entry: Callable[[bytes, Value, int | None], bytes] = writer.entry
         self.entry_pieces: Callable[[bytes, Value, int | None], Iterator[bytes]] = writer.entry_pieces
@@ -62,8 +66,9 @@ class _RdbForm:
         self.is_ended = False
 
     def begin(self) -> bytes:
+        imports = [each.encoded() for each in self._options.slot_imports]
         functions = map(self.writer.function, self._options.functions)
-        return self.writer.header(self._options.notes) + b"".join(functions)
+        return self.writer.header(self._options.notes) + b"".join((*functions, *imports))
 
     def _pieces_with_idle_time(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[bytes]:
         return self.writer.entry_pieces(key, value, expire_ms, idle_s=self._keyspace.idle_s(value))

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.string import String
@@ -27,6 +27,9 @@ from pyredis_cluster.persistence.rdb.errors import EmptyValueError, short_read
 from pyredis_cluster.persistence.rdb.errors import RdbError as RdbError
 from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS, read_length, read_string
 from pyredis_cluster.persistence.rdb.values import load_value, module_name
+
+if TYPE_CHECKING:
+    from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
 
 _WINDOW_BYTES = 1 << 20
 _CHECKSUM_SLICE_BYTES = 4 << 20
@@ -80,16 +83,20 @@ class RdbReader:
         check_crc: bool = True,
         now_ms: int = 0,
         window_bytes: int = _WINDOW_BYTES,
+        takes_slot_imports: bool = False,
     ) -> None:
         """`data` begins with RDB data and may be longer. Unless it is bytes, it is copied in parts of
         `window_bytes`.
 
         Fields of hashes that have expired at `now_ms` are dropped; 0 keeps all, as replicas must.
+        Unfinished imports of slots are an error, or with `takes_slot_imports` are listed in `slot_imports`.
         """
         self.position = 0
         self.version = 0
         self.empty_keys: list[bytes] = []
         self.checksum_disabled = False
+        self.slot_imports: list[SlotImport] = []
+        self._takes_slot_imports = takes_slot_imports
         self._data = data
         self._arriving = data if isinstance(data, ArrivingData) else None
         self._view = data if isinstance(data, ArrivingData) else memoryview(data)
@@ -360,6 +367,11 @@ class RdbReader:
             for _ in range(3):
                 _, position = read_length(data, position)
             return _ignore, position
+        if kind == opcodes.OPCODE_SLOT_IMPORT and self._takes_slot_imports:
+            from pyredis_cluster.persistence.rdb.slot_imports import read_slot_import
+
+            found, position = read_slot_import(data, position)
+            return lambda: self.slot_imports.append(found), position
         raise _refusal(kind, data, position)
 
 

@@ -244,6 +244,7 @@ class _FileLoading:
             self._sink,
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
+            takes_slot_imports=server.state.slot_migrations is not None,
         )
 
     def _advance_snapshot(self, reader: RdbReader, budget: int) -> bool:

@@ -216,6 +216,8 @@ class ClusterDriver(Cluster):
             deliver(delivery.channel, delivery.message)
         if self.maintenance is not None:
             self.maintenance.update()
+        if ready.events and self._state.slot_migrations is not None:
+            self._state.slot_migrations.cluster_changed()
         for event in ready.events:
             carry_out(self._state, self.core, event)
         if self._state.observer is not None:

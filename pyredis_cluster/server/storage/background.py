@@ -1,7 +1,7 @@
 """Writes a snapshot in slices, while the server serves clients.
 
 These jobs take the place of Redis's child processes. As Redis has at most one child, only one job runs at a
-time: writing an RDB file, rewriting the AOF, or a full sync.
+time: writing an RDB file, rewriting the AOF, a full sync, or sending the keys of migrating slots.
 
 Sockets are served between slices. In an idle server a slice takes a millisecond. If requests have arrived
 since the last slice, the next slice takes half of the time that has passed since then, but at least 0.25 and
@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
 
-Kind = Literal["rdb", "aof", "replication"]
+Kind = Literal["rdb", "aof", "replication", "migration"]
+_SAVING: Final = ("rdb", "replication")
 
 KILL_SIGNAL: Final = 10
 """SIGUSR1, with which Redis terminates a child process that is no longer needed."""
@@ -123,7 +124,7 @@ class BackgroundJobs:
     @property
     def is_saving(self) -> bool:
         """Whether the running job writes RDB data, for a file or for replicas (a bgsave in INFO)."""
-        return self._job is not None and self._job.kind != "aof"
+        return self._job is not None and self._job.kind in _SAVING
 
     @property
     def keys_total(self) -> int:
@@ -270,7 +271,7 @@ class BackgroundJobs:
             return
         self._job = None
         self._let_go(job)
-        if job.kind != "aof":
+        if job.kind in _SAVING:
             self.last_rdb_duration_s = self._now_ms() // 1000 - job.started_ms // 1000
         job.done(error)
         for callback in list(self.on_end):

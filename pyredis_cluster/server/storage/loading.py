@@ -306,6 +306,7 @@ class Loading:
             sink,
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
+            takes_slot_imports=server.state.slot_migrations is not None,
             now_ms=0 if is_replica else keyspace.drops_fields_before_ms,
         )
         self.keys_loaded = self.keys_expired = 0
@@ -392,6 +393,8 @@ class Loading:
         )
         self.keys_loaded, self.keys_expired = sink.keys_loaded, sink.keys_expired
         self.replication_note = sink.replication_note
+        if self._server.state.slot_migrations is not None:
+            self._server.state.slot_migrations.loaded(reader.slot_imports, sink.migration_task)
         if not keeps_libraries:
             self._server.state.function_libraries = sink.function_codes
 

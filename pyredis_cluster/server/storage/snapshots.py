@@ -216,13 +216,14 @@ class Snapshots(interface.Snapshots):
         access: Access = (
             "idle" if policy.endswith("lru") else "frequency" if policy.endswith("lfu") else "none"
         )
-        return RdbOptions(
+        options = RdbOptions(
             compress=config.flag("rdbcompression"),
             checksum=config.flag("rdbchecksum"),
             notes=self._notes(aof_base),
             functions=state.function_libraries,
             access=access,
         )
+        return options if state.slot_migrations is None else state.slot_migrations.noted_in(options)
 
     def _notes(self, aof_base: bool) -> Sequence[tuple[bytes, bytes]]:
         state = self._server.state

@@ -1,0 +1,1 @@
+"""Atomic slot migration as pure state machines; docs/internals/slot-migration.md describes it."""

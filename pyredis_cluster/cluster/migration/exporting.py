@@ -1,0 +1,107 @@
+"""The source of an atomic slot migration.
+
+1. It sends a snapshot of the slots, then their changes, and serves clients meanwhile.
+2. On REQUEST-PAUSE it pauses writes, as soon as little enough waits to be sent, and says PAUSED.
+3. On REQUEST-FAILOVER it says FAILOVER-GRANTED. From now on the target may own the slots at any moment, so
+   only the cluster bus or the end of the pause can end the job.
+4. It deletes its keys when the bus says that the target owns the slots.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyredis_cluster.cluster.migration.job import GRANT_MS, Action, Facts, Job, Limits, Outcome, Phase
+from pyredis_cluster.cluster.sending import broadcast_pong
+
+
+class Export(Job):
+    """Gives slots of this node to another primary."""
+
+    is_import = False
+    _pause_end_ms = 0
+
+    def begin(self) -> None:
+        self._become(Phase.WAITING_TO_SNAPSHOT)
+        self.effects.append(Action.ANNOUNCE)
+        self._send(b"ACK")
+
+    def snapshot_sent(self) -> None:
+        """Mark the end of the snapshot for the target."""
+        if self.phase is Phase.SNAPSHOTTING:
+            self._send(b"SNAPSHOT-EOF")
+            self._become(Phase.STREAMING)
+
+    def received(self, message: bytes, arguments: Sequence[bytes] = ()) -> None:
+        match self.phase, message:
+            case Phase.STREAMING, b"REQUEST-PAUSE":
+                self._become(Phase.WAITING_TO_PAUSE)
+            case Phase.PAUSED, b"REQUEST-FAILOVER":
+                self._grant()
+            case _:
+                super().received(message)
+
+    def advance(self, limits: Limits, facts: Facts) -> None:
+        super().advance(limits, facts)
+        now_ms = self._state.now_ms
+        match self.phase:
+            case Phase.WAITING_TO_SNAPSHOT if facts.may_snapshot:
+                self.effects.append(Action.SEND_KEYS)
+                self._become(Phase.SNAPSHOTTING)
+            case Phase.WAITING_TO_PAUSE if facts.may_pause and not 0 <= limits.lag_bytes < self.unsent_bytes:
+                self.paused_ms, self._pause_end_ms = now_ms, now_ms + limits.pause_ms
+                self._send(b"PAUSED")
+                self._become(Phase.PAUSED)
+            case Phase.PAUSED if now_ms >= self._pause_end_ms:
+                self.end(Outcome.PAUSE_TIMEOUT)
+            case Phase.GRANTED if now_ms >= self._pause_end_ms:
+                self._revoke()
+                self.end(Outcome.TAKEOVER_TIMEOUT)
+
+    def _grant(self) -> None:
+        state = self._state
+        if state.now_ms >= self._pause_end_ms:
+            self.end(Outcome.PAUSE_TIMEOUT)
+            return
+        self._pause_end_ms = max(self._pause_end_ms, state.now_ms + GRANT_MS)
+        state.granted[self.target] = state.granted.get(self.target, 0) | self.bits
+        # The bus may be slower than this connection, so name the epoch that the target has to exceed. Valkey
+        # ignores this argument.
+        self._send(b"FAILOVER-GRANTED", b"%d" % state.greatest_epoch())
+        self._become(Phase.GRANTED)
+
+    def _revoke(self) -> None:
+        """Outbid a claim that the target may have saved just before it died or was cut off.
+
+        When it comes back, that claim would undo all writes from now on. This is only safe if most primaries
+        were in touch meanwhile, since they would have reported a claim that they know of.
+        """
+        state, granted_ms = self._state, self.updated_ms
+        in_touch = [
+            node is state.myself or node.data_received_ms > granted_ms + GRANT_MS // 2
+            for node in state.nodes.values()
+            if node.slot_count
+        ]
+        if 2 * sum(in_touch) > len(in_touch) and state.minority_ms < granted_ms:
+            state.next_epoch()  # skip the epoch that the target has taken
+            state.myself.config_epoch = state.next_epoch()
+            state.out.save_config(fsync=True)
+            broadcast_pong(state)
+
+    def review(self) -> None:
+        if self.is_owner(self.target):
+            self.end(Outcome.SUCCESS)
+        else:
+            super().review()
+
+    def abort(self, outcome: Outcome, detail: str = "") -> None:
+        if self.phase is not Phase.GRANTED:
+            self.end(outcome, detail)
+
+    def _wind_up(self) -> None:
+        granted = self._state.granted
+        if others := granted.pop(self.target, 0) & ~self.bits:
+            granted[self.target] = others
+        if self.outcome is Outcome.SUCCESS:
+            self.effects.append(Action.TRIM)
+        self.close()

@@ -1,0 +1,276 @@
+"""What both ends of an atomic slot migration have in common: phases, handshake, heartbeat and the end.
+
+A job gets events (`connected`, `replied`, `received`, `advance`) and adds what the server must do to
+`effects`. The phases and messages are those of Valkey 9 (cluster_migrateslots.c).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from pyredis_cluster.cluster import bitmap
+from pyredis_cluster.cluster.state import ClusterState
+from pyredis_cluster.protocol.command_stream import Request
+from pyredis_cluster.protocol.slot_ranges import Ranges, range_text, slots_in
+
+GRANT_MS: Final = 2000
+"""Writes stay paused at least this long after the source has allowed the takeover."""
+_ACK_INTERVAL_MS: Final = 1000
+
+
+class Phase(Enum):
+    """How far a job has come. The values are the states in CLUSTER GETSLOTMIGRATIONS."""
+
+    CONNECTING = "connecting"
+    AUTHENTICATING = "reading-auth-response"
+    ESTABLISHING = "reading-establish-response"
+    # Only at the source:
+    WAITING_TO_SNAPSHOT = "waiting-to-snapshot"
+    SNAPSHOTTING = "snapshotting"
+    STREAMING = "replicating"
+    WAITING_TO_PAUSE = "waiting-to-pause"
+    PAUSED = "failover-paused"
+    # Only at the target:
+    WAITING_FOR_ACK = "waiting-for-ack"
+    RECEIVING = "receiving-snapshot"
+    WAITING_FOR_PAUSE = "waiting-for-paused"
+    REQUESTED = "failover-requested"
+    # At both, and at their replicas:
+    GRANTED = "failover-granted"
+    TRACKING = "occurring-on-primary"
+    CLEANING_UP = "cleaning-up"
+    ENDED = "ended"
+
+
+class Outcome(Enum):
+    """Why a job has ended. Each product has its own texts for these."""
+
+    SUCCESS = auto()
+    CANCELLED = auto()
+    UNREACHABLE = auto()
+    AUTH_REFUSED = auto()
+    REFUSED = auto()
+    CONNECTION_LOST = auto()
+    SILENCE = auto()
+    UNEXPECTED = auto()
+    SNAPSHOT_FAILED = auto()
+    COMMAND_FAILED = auto()
+    OUT_OF_MEMORY = auto()
+    PAUSE_TIMEOUT = auto()
+    TAKEOVER_TIMEOUT = auto()
+    FLUSHED = auto()
+    OWNER_CHANGED = auto()
+    DEMOTED = auto()
+    PROMOTED = auto()
+    RESTARTED = auto()
+    REPORTED = auto()
+    """The primary has told this replica of a failure."""
+
+
+class Action(Enum):
+    """Something that the server must do for a job."""
+
+    CONNECT = auto()
+    DISCONNECT = auto()
+    SEND_KEYS = auto()
+    """Send a snapshot of the slots, call `snapshot_sent`, and then send all changes since its start."""
+    CONFIRM_COPIES = auto()
+    """Find out when replicas and disk have all keys that were imported so far: see `Facts`."""
+    TRIM = auto()
+    """Delete the keys in those slots of the job that this node does not own."""
+    ANNOUNCE = auto()
+    """Tell the replicas that the job has begun or ended, and hide or show its keys."""
+
+
+class Limits(NamedTuple):
+    """The directives that apply to migrations."""
+
+    silence_ms: int
+    pause_ms: int
+    lag_bytes: int
+    """Writes are only paused when no more than this waits to be sent; -1 for any amount."""
+    log_length: int
+
+
+class Facts(NamedTuple):
+    """The conditions in the server for which a job may have to wait."""
+
+    may_snapshot: bool = True
+    may_pause: bool = True
+    may_take_over: bool = True
+    may_write: bool = True
+    """False during any pause of writes."""
+    is_copied: bool = True
+    """Whether the replicas have the keys, and the disk if every write must be on it."""
+    is_on_disk: bool = True
+    """Whether the AOF has the keys on disk, if it is ever synced."""
+    has_turn: bool = True
+    """Whether an import may ask for the pause: see `Migrations.has_turn`."""
+
+
+def sync_request(*words: bytes) -> Request:
+    """A message from one node of a migration to another."""
+    return [b"CLUSTER", b"SYNCSLOTS", *words]
+
+
+class Job:
+    """One end of one migration. `source` and `target` are node ids; times are Unix milliseconds."""
+
+    is_import: bool
+
+    def __init__(self, state: ClusterState, name: str, ranges: Ranges, source: str, target: str) -> None:
+        self._state = state
+        self.name = name
+        self.ranges = ranges
+        self.slots = frozenset(slots_in(ranges))
+        self.bits = bitmap.to_int(bitmap.from_slots(self.slots))
+        self.source = source
+        self.target = target
+        self.effects: list[Action | Request] = []
+        """Actions, and requests to send to the other node, in order."""
+        self.phase = self.last_phase = Phase.CONNECTING
+        """`last_phase` stays at the phase in which the job got its outcome."""
+        self.outcome: Outcome | None = None
+        self.detail = ""
+        """The error text that belongs to the outcome, if there is one."""
+        self.created_ms = self.updated_ms = self.heard_ms = self._ack_sent_ms = state.now_ms
+        self.paused_ms: int | None = None
+        self.unsent_bytes = 0
+        """The size of the output for the other node. The server keeps it up to date."""
+        self._opening: Request = []
+
+    def __str__(self) -> str:
+        side = "import, source_node_id" if self.is_import else "export, target_node_id"
+        slots = range_text(self.ranges)
+        return f"{{name: {self.name}, operation: {side}: {self.peer or 'unknown'}, slots: {slots}}}"
+
+    @property
+    def peer(self) -> str:
+        """The id of the other node."""
+        return self.source if self.is_import else self.target
+
+    @property
+    def awaits_reply(self) -> bool:
+        """Whether the other node sends a reply next. After the handshake, both only send requests."""
+        return self.phase in (Phase.AUTHENTICATING, Phase.ESTABLISHING)
+
+    @property
+    def pauses_writes(self) -> bool:
+        """Whether the server must not run writes now."""
+        return self.paused_ms is not None and self.outcome is None
+
+    def is_owner(self, node_id: str) -> bool:
+        """Whether that node owns all slots of the job."""
+        node = self._state.lookup(node_id)
+        return node is not None and not self.bits & ~node.slot_bits()
+
+    def dial(self, opening: Request) -> None:
+        """Connect to the other node, and ask it for the migration with the request `opening`."""
+        self._opening = opening
+        self.effects.append(Action.CONNECT)
+
+    def connected(self, credentials: Sequence[bytes]) -> None:
+        """Begin the handshake, with AUTH if there are `credentials`."""
+        self.effects.append([b"AUTH", *credentials] if credentials else self._opening)
+        self._become(Phase.AUTHENTICATING if credentials else Phase.ESTABLISHING)
+
+    def replied(self, line: str) -> None:
+        """Continue the handshake after a reply of the other node."""
+        is_login = self.phase is Phase.AUTHENTICATING
+        if not line.startswith("+"):
+            self.abort(Outcome.AUTH_REFUSED if is_login else Outcome.REFUSED, line)
+        elif is_login:
+            self.connected(())
+        else:
+            self.begin()
+
+    def begin(self) -> None:
+        """Start the work, now that both nodes have agreed to it."""
+        raise NotImplementedError
+
+    def received(self, message: bytes, arguments: Sequence[bytes] = ()) -> None:
+        """Act on a subcommand of CLUSTER SYNCSLOTS, given in upper case."""
+        if message not in (b"ACK", b"CAPA"):
+            self.abort(Outcome.UNEXPECTED)
+
+    def review(self) -> None:
+        """End the job if the owners of its slots no longer fit it."""
+        if not self.is_owner(self.source):
+            self.end(Outcome.OWNER_CHANGED)
+
+    def advance(self, limits: Limits, facts: Facts) -> None:
+        """Check timeouts, and take the steps for which the job has waited."""
+        now_ms = self._state.now_ms
+        if self.phase is Phase.CLEANING_UP:
+            if facts.may_write:
+                self.effects.append(Action.TRIM)
+                self.close()
+        elif self.phase in (Phase.TRACKING, Phase.ENDED):
+            return
+        elif now_ms - self.heard_ms > limits.silence_ms:
+            self.abort(Outcome.SILENCE)
+        elif now_ms - self._ack_sent_ms >= _ACK_INTERVAL_MS and self._is_established:
+            self._ack_sent_ms = now_ms
+            self._send(b"ACK")
+
+    @property
+    def _is_established(self) -> bool:
+        return not self.awaits_reply and self.phase not in (Phase.CONNECTING, Phase.WAITING_FOR_ACK)
+
+    def abort(self, outcome: Outcome, detail: str = "") -> None:
+        """Give the migration up, unless it is too late for that."""
+        self.end(outcome, detail)
+
+    def end(self, outcome: Outcome, detail: str = "") -> None:
+        """Give the job its outcome, unless it has one. It may still have to delete keys."""
+        if self.outcome is not None:
+            return
+        self.outcome, self.detail = outcome, detail
+        self.effects = [each for each in self.effects if each not in (Action.CONNECT, Action.SEND_KEYS)]
+        self.effects.append(Action.DISCONNECT)
+        self._wind_up()
+
+    def _wind_up(self) -> None:
+        """Deal with the keys that the outcome leaves behind, and close the job now or later."""
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """Finish a job that has its outcome."""
+        self._become(Phase.ENDED)
+        self.effects.append(Action.ANNOUNCE)
+
+    def _become(self, phase: Phase) -> None:
+        if phase is not Phase.ENDED:
+            change = f"{self.phase.value} -> {phase.value}"
+            self._state.out.log("notice", f"Slot migration {self} state transition: {change}")
+        self.phase = phase
+        self.updated_ms = self._state.now_ms
+        if self.outcome is None:
+            self.last_phase = phase
+
+    def _send(self, *words: bytes) -> None:
+        self.effects.append(sync_request(*words))
+
+
+class Tracked(Job):
+    """A migration of this node's primary, or of this node before a restart.
+
+    If this node turns out to be the primary, it deletes the keys that the migration has left behind.
+    """
+
+    def begin(self) -> None:
+        self.phase = self.last_phase = Phase.TRACKING
+
+    def review(self) -> None:
+        """Do nothing: the primary decides how the job ends."""
+
+    def abort(self, outcome: Outcome, detail: str = "") -> None:
+        """Do nothing: the primary decides how the job ends."""
+
+    def _wind_up(self) -> None:
+        if self.outcome in (Outcome.PROMOTED, Outcome.RESTARTED):
+            self._become(Phase.CLEANING_UP)
+        else:
+            self._become(Phase.ENDED)

@@ -1,0 +1,166 @@
+"""All atomic slot migrations of one node. A subclass for each product adds its arguments and texts."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from pyredis_cluster.cluster.migration.exporting import Export
+from pyredis_cluster.cluster.migration.job import Job, Limits, Outcome, Phase, Tracked
+from pyredis_cluster.cluster.ready import LogLevel
+from pyredis_cluster.cluster.state import ClusterState
+from pyredis_cluster.protocol.command_stream import Request
+from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.protocol.slot_ranges import Ranges
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.persistence.rdb.form import RdbOptions
+    from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
+
+_J = TypeVar("_J", bound=Job)
+
+
+def encoded(text: str) -> bytes:
+    """Text for a reply or request. Arguments that were decoded as Latin-1 get their bytes back."""
+    return text.encode("latin-1", "replace")
+
+
+class Migrations(ABC):
+    """The jobs of a node.
+
+    `start`, `cancel`, `status`, `check_setslot`, `noted_in` and `loaded` do what the interface
+    `SlotMigrations` says.
+    """
+
+    import_flags: bytes
+    export_flags: bytes
+    """The flags of a migration's connection in CLIENT LIST."""
+    sends_functions: bool
+    """Whether the target gets the function libraries of the source."""
+
+    def __init__(self, state: ClusterState, config: Config) -> None:
+        self._state = state
+        self._config = config
+        self.jobs: list[Job] = []
+        """The jobs for which the server still has work to do, the oldest first."""
+
+    @property
+    def unfinished(self) -> list[Job]:
+        """The jobs that have not ended."""
+        return [job for job in self.jobs if job.phase is not Phase.ENDED]
+
+    @property
+    def task_count(self) -> int:
+        """The number of migrations that have not ended."""
+        return len(self.unfinished)
+
+    @property
+    def needs_ticks(self) -> bool:
+        """Whether something can happen by the mere passing of time."""
+        return any(job.phase is not Phase.TRACKING for job in self.jobs)
+
+    def hidden_slots(self) -> frozenset[int]:
+        """The slots that this node or its primary is importing."""
+        return frozenset().union(*(job.slots for job in self.unfinished if job.is_import))
+
+    def has_turn(self, job: Job) -> bool:
+        """Whether the import `job` may ask its source to pause.
+
+        A paused node does not go on with its imports. So nodes that give slots to each other would wait for
+        each other, if they did not all follow the same order: that of the names.
+        """
+        return not any(isinstance(other, Export) and other.name < job.name for other in self.unfinished)
+
+    def review(self, *, is_primary: bool) -> None:
+        """End the jobs that no longer fit this node's role or the owners of their slots."""
+        for job in self.unfinished:
+            if job.phase is Phase.TRACKING:
+                if is_primary:
+                    job.end(Outcome.PROMOTED)
+            elif is_primary or isinstance(job, Export):
+                job.review()
+            else:
+                # A replica must not delete keys. The new primary does that, and then reports the end.
+                job.end(Outcome.DEMOTED)
+                job.close()
+                self._track(job.name, job.ranges, job.source, job.target, is_import=job.is_import)
+
+    def end_tracked(self, outcome: Outcome, detail: str = "") -> None:
+        """End all jobs that this node only knows from its primary or from loaded data."""
+        for job in self.jobs:
+            if job.phase is Phase.TRACKING:
+                job.end(outcome, detail)
+
+    def tick(self) -> None:
+        """Forget the jobs for which all is done."""
+        for job in [job for job in self.jobs if job.phase is Phase.ENDED and not job.effects]:
+            self.jobs.remove(job)
+            job.slots = frozenset()  # saves memory while the job stays in the log
+            level: LogLevel = "notice" if job.outcome in (Outcome.SUCCESS, Outcome.CANCELLED) else "warning"
+            result = f"State: {self.state_of(job)}, Message: {self.message_of(job) or 'none'}"
+            self._state.out.log(level, f"Slot migration {job} finished. {result}")
+
+    def _add(self, job: _J) -> _J:
+        self.jobs.append(job)
+        return job
+
+    def _track(
+        self, name: str, ranges: Ranges, source: str = "", target: str = "", *, is_import: bool
+    ) -> None:
+        job = Tracked(self._state, name, ranges, source, target)
+        job.is_import = is_import
+        self._add(job).begin()
+
+    @abstractmethod
+    def limits(self) -> Limits:
+        """The current values of the directives."""
+
+    @abstractmethod
+    def accept(self, words: Sequence[bytes]) -> Job | None:
+        """Act on a client's CLUSTER SYNCSLOTS. Returns the job that it opens, if any. Raises CommandError."""
+
+    @abstractmethod
+    def obey(self, words: Sequence[bytes]) -> None:
+        """Act on CLUSTER SYNCSLOTS from the primary or the AOF. Raises CommandError."""
+
+    @abstractmethod
+    def announcement(self, job: Job) -> Request | None:
+        """The command that tells replicas that a job has begun or ended, if they need one."""
+
+    @abstractmethod
+    def trim_request(self, ranges: Ranges) -> Request | None:
+        """The command that deletes all keys in these slots, if the product has one."""
+
+    @abstractmethod
+    def state_of(self, job: Job) -> str:
+        """The product's name for the phase or outcome of a job."""
+
+    @abstractmethod
+    def message_of(self, job: Job) -> str:
+        """The product's text for the failure of a job; empty if it has not failed."""
+
+    @abstractmethod
+    def start(self, words: Sequence[bytes]) -> list[str]:
+        """Begin migrations."""
+
+    @abstractmethod
+    def cancel(self, name: str | None) -> int:
+        """Cancel migrations."""
+
+    @abstractmethod
+    def status(self, name: str | None) -> list[Reply]:
+        """Describe migrations."""
+
+    @abstractmethod
+    def check_setslot(self, slot: int | None) -> None:
+        """Refuse CLUSTER SETSLOT during a migration."""
+
+    @abstractmethod
+    def noted_in(self, options: RdbOptions) -> RdbOptions:
+        """Add the unfinished migrations to the options of RDB data."""
+
+    @abstractmethod
+    def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
+        """Track the unfinished migrations in RDB data."""

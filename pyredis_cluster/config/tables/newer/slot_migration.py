@@ -1,0 +1,60 @@
+"""Directives about atomic slot migration."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyredis_cluster.config.directive import Directive, number
+from pyredis_cluster.config.kinds import Memory
+from pyredis_cluster.config.tables.newer import Declarations, changed
+from pyredis_cluster.protocol.numbers import INT64_MAX, integer_or_none
+
+
+class _SignedMemory(Memory):
+    """A number of bytes with an optional unit, or a negative number."""
+
+    def parse(self, words: Sequence[bytes], current: int) -> int:
+        plain = integer_or_none(words[0])
+        return super().parse(words, current) if plain is None else self.bounded(plain)
+
+
+_LAG = "Most unsent bytes with which the source of a slot migration pauses writes."
+
+DIRECTIVES: Declarations = [
+    number(
+        "cluster-slot-migration-log-max-len",
+        1000,
+        "Migrations that CLUSTER GETSLOTMIGRATIONS lists.",
+        high=INT64_MAX,
+        since="valkey-9.0.0",
+    ),
+    Directive("slot-migration-max-failover-repl-bytes", Memory(-1, INT64_MAX), 0, _LAG, since="valkey-9.0.0"),
+    changed("slot-migration-max-failover-repl-bytes", "valkey-9.1.0", kind=_SignedMemory(-1, INT64_MAX)),
+    Directive(
+        "cluster-slot-migration-handoff-max-lag-bytes", Memory(0, INT64_MAX), 1 << 20, _LAG, since="8.4.0"
+    ),
+    number(
+        "cluster-slot-migration-write-pause-timeout",
+        10_000,
+        "Milliseconds for which the source of a slot migration pauses writes at most.",
+        high=INT64_MAX,
+        since="8.4.0",
+    ),
+    number(
+        "cluster-slot-migration-max-archived-tasks",
+        32,
+        "Ended tasks that CLUSTER MIGRATION STATUS lists.",
+        low=1,
+        hidden=True,
+        since="8.4.0",
+    ),
+    number(
+        "cluster-slot-migration-sync-buffer-drain-timeout",
+        60_000,
+        "Milliseconds in which the target of a slot migration must catch up.",
+        high=INT64_MAX,
+        hidden=True,
+        acts=False,
+        since="8.4.0",
+    ),
+]

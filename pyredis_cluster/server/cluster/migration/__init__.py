@@ -1,0 +1,1 @@
+"""The connections, snapshots and timers of atomic slot migration; `cluster.migration` makes the decisions."""

@@ -1,0 +1,153 @@
+"""Passes what arrives on the link of a migration to its job, and runs the commands with the keys."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.cluster.migration.job import Job, Outcome, Phase
+from pyredis_cluster.commands.newer.internal_clients import INTERNAL_USER
+from pyredis_cluster.execution.gate import GATE_MONITOR, key_positions
+from pyredis_cluster.execution.replay import ReplaySession
+from pyredis_cluster.protocol.command_stream import Request
+from pyredis_cluster.protocol.errors import CommandError, ProtocolError
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.replication.stream import StreamParser
+from pyredis_cluster.server.cluster.migration.link import Link
+from pyredis_cluster.version import is_valkey
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.server.server import Server
+
+_MAX_REPLY_BYTES: Final = 16 << 10
+_FOREIGN: Final = CommandError("ERR the command is unknown, or not for keys of the migrating slots")
+
+
+def is_for_slots(state: ServerState, request: Request, slots: frozenset[int]) -> bool:
+    """Whether a request has keys, all in `slots`, and is no script, which could use other keys, too."""
+    entry = state.table.find_declared(request)
+    if entry is None or len(request) < abs(entry.arity) or entry.command.flags_of is not None:
+        return False
+    positions = key_positions(entry, request)
+    return bool(positions) and all(key_slot(request[position]) in slots for position in positions)
+
+
+def _is_message(request: Request) -> bool:
+    return request[0].upper() == b"CLUSTER" and len(request) > 2 and request[1].upper() == b"SYNCSLOTS"
+
+
+class _LinkSession(ReplaySession):
+    """Runs the commands of the source, and represents the link in CLIENT LIST and CLIENT KILL."""
+
+    __slots__ = ("link_flags",)
+
+
+class Channel:
+    """The link of one job, with its parser and session. `flags` are shown in CLIENT LIST."""
+
+    def __init__(self, server: Server, job: Job, flags: bytes, wake: Callable[[], None]) -> None:
+        self._server = server
+        self._state = state = server.state
+        self._job = job
+        self.link = Link(wake)
+        self._reply = b""
+        self._parser = StreamParser()
+        self._session = _LinkSession(state, self.link, state.new_session_id(), self._failed)
+        self._session.link_flags = flags
+        self.awaited_offset = 0
+        """The replication offset at which replicas and the AOF have the imported keys."""
+
+    def write(self, data: bytes) -> None:
+        """Send data to the other node."""
+        self._state.statistics.net_output_bytes += len(data)
+        if not self._job.is_import:
+            self._state.statistics.slot_export_bytes += len(data)
+        self.link.write(data)
+
+    def close(self) -> None:
+        """Close the link."""
+        self.link.close()
+        self._session.leave()
+
+    def read(self) -> None:
+        """Process the next thing that has happened to the link. An import waits while writes are paused."""
+        job, link, state = self._job, self.link, self._state
+        if link.addresses is not None and not self._session.address:
+            self._connected(*link.addresses)
+        if link.inbox:
+            job.heard_ms = self._session.last_interaction_ms = state.keyspace.now_ms
+        if self.has_work:
+            try:
+                self._take(link.inbox.popleft())
+            except ProtocolError:
+                job.abort(Outcome.UNEXPECTED)
+            except Exception as error:
+                self._server.log.failure(f"Failure in slot migration {job}", error)
+                job.abort(Outcome.COMMAND_FAILED, repr(error))
+        elif link.is_closed and not link.inbox:
+            job.abort(Outcome.UNREACHABLE if link.failure else Outcome.CONNECTION_LOST, link.failure)
+
+    @property
+    def has_work(self) -> bool:
+        """Whether received data can be processed now."""
+        return bool(self.link.inbox) and not (self._job.is_import and self._state.pauses.is_active)
+
+    def _connected(self, address: str, local_address: str) -> None:
+        session, state = self._session, self._state
+        session.address, session.local_address = address, local_address
+        session.set_gate(GATE_MONITOR, bool(state.monitors.sessions))
+        state.sessions[session.id] = session
+        if self._job.phase is Phase.CONNECTING:
+            self._job.connected(self._credentials())
+
+    def _credentials(self) -> list[bytes]:
+        if not is_valkey(self._state.version):
+            assert self._state.cluster is not None
+            return [INTERNAL_USER, self._state.cluster.internal_secret]
+        user, password = map(self._state.config.data, ("masteruser", "masterauth"))
+        return [word for word in (user, password) if word] if password else []
+
+    def _take(self, data: bytes) -> None:
+        job, statistics = self._job, self._state.statistics
+        if job.awaits_reply:
+            self._take_reply(data)
+            return
+        statistics.net_input_bytes += len(data)
+        if job.is_import:
+            statistics.slot_import_bytes += len(data)
+        for are_messages, requests in groupby(self._parser.feed(data)[0], _is_message):
+            if are_messages:
+                for request in requests:
+                    job.received(request[2].upper(), request[3:])
+            elif job.phase in (Phase.RECEIVING, Phase.WAITING_FOR_PAUSE):
+                self._apply(list(requests))
+            else:
+                job.abort(Outcome.UNEXPECTED)
+
+    def _take_reply(self, data: bytes) -> None:
+        line, end, rest = (self._reply + data).partition(b"\r\n")
+        self._reply = b"" if end else line
+        if len(line) > _MAX_REPLY_BYTES:
+            self._job.abort(Outcome.UNEXPECTED)
+        elif end:
+            self._job.replied(line.decode("latin-1"))
+        if rest:
+            self.link.inbox.appendleft(rest)
+
+    def _apply(self, requests: list[Request]) -> None:
+        state, slots = self._state, self._job.slots
+        for request in requests:
+            if not is_for_slots(state, request, slots) and request[0].upper() not in (b"SELECT", b"FUNCTION"):
+                self._failed(request, _FOREIGN)
+                return
+        self._session.apply(requests)
+        if state.maxmemory and not state.eviction.evict_to_limit():
+            self._job.abort(Outcome.OUT_OF_MEMORY)
+
+    def _failed(self, request: Request, error: CommandError) -> None:
+        if self._job.outcome is None:
+            name = request[0][:64].decode("latin-1")
+            self._server.log.warning(f"Slot migration {self._job} cannot run the command {name!r}: {error}")
+            self._job.abort(Outcome.COMMAND_FAILED, str(error))

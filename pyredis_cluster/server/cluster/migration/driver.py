@@ -1,0 +1,326 @@
+"""Carries out what the jobs of atomic slot migration decide.
+
+Commands and connections only change a job or store data. The work is done by a timer, so it never happens in
+the middle of a transaction or script, nor while the server is frozen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.cluster.migration.exporting import Export
+from pyredis_cluster.cluster.migration.importing import Import
+from pyredis_cluster.cluster.migration.job import Action, Facts, Job, Outcome, Phase
+from pyredis_cluster.cluster.migration.migrations import Migrations
+from pyredis_cluster.cluster.migration.redis import RedisMigrations
+from pyredis_cluster.cluster.migration.valkey import ValkeyMigrations
+from pyredis_cluster.execution.interfaces.replicas import is_replica
+from pyredis_cluster.execution.interfaces.slot_migrations import SlotMigrations
+from pyredis_cluster.execution.pause import PausePurpose
+from pyredis_cluster.execution.trimming import trim_slots
+from pyredis_cluster.keyspace.hidden_slots import hide_slots
+from pyredis_cluster.protocol.command_stream import encode_request
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
+from pyredis_cluster.protocol.slot_ranges import ranges_of
+from pyredis_cluster.server.cluster.migration.channel import Channel
+from pyredis_cluster.server.cluster.migration.outflow import Outflow
+from pyredis_cluster.version import is_valkey
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.interfaces.host import Timer
+    from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.persistence.rdb.form import RdbOptions
+    from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
+    from pyredis_cluster.server.cluster.driver import ClusterDriver
+    from pyredis_cluster.server.server import Server
+
+_TICK_MS: Final = 100
+_POLL_MS: Final = 2
+"""The interval of the timer while a job waits for the network, the disk or a replica."""
+
+
+class MigrationDriver(SlotMigrations):
+    """The atomic slot migrations of one cluster node."""
+
+    def __init__(self, server: Server, node: ClusterDriver) -> None:
+        self._server = server
+        self._state = server.state
+        self._node = node
+        self._cluster = node.core.state
+        product = ValkeyMigrations if is_valkey(server.state.version) else RedisMigrations
+        self.migrations: Migrations = product(self._cluster, server.config)
+        self.prevents_pause = self.prevents_takeover = False
+        self._held: set[str] = set()
+        self._channels: dict[Job, Channel] = {}
+        self._outflows: dict[Job, Outflow] = {}
+        self._timer: Timer | None = None
+        self._is_running = self._is_due = False
+        self._unapplied_peak = 0
+        server.state.slot_migrations = self
+
+    def data_loaded(self) -> None:
+        """Start to work. A primary deletes the keys of other nodes' slots, which a crash has left here."""
+        self._is_running = True
+        if self._node.is_replica:
+            return
+        self.migrations.end_tracked(Outcome.RESTARTED)
+        cluster = self._cluster
+        occupied = set(self._state.keyspace.occupied_slots())
+        self._trim(
+            slot for slot in occupied - cluster.importing_from.keys() if cluster.slots[slot] is not None
+        )
+        self._work()
+
+    def clock_moved(self, now_ms: int) -> None:
+        """Restart the timeouts of the links, because the clock has jumped forward."""
+        for job in self._channels:
+            job.heard_ms = now_ms
+
+    def hold(self, name: str, on: bool) -> None:
+        """For tests: let the export with this name wait before it pauses writes, or let it go on."""
+        self._held = self._held | {name} if on else self._held - {name}
+        self._wake()
+
+    @property
+    def is_unused(self) -> bool:
+        """Whether clients can see no trace of a migration."""
+        return not (self.migrations.jobs or self.status() or self.prevents_pause or self.prevents_takeover)
+
+    def release(self) -> None:
+        """Close all links and the timer, as the server is shutting down."""
+        self._is_running = False
+        if self._timer is not None:
+            self._timer.cancel()
+        for channel in self._channels.values():
+            channel.close()
+
+    # Methods of `SlotMigrations`
+
+    def start(self, words: Sequence[bytes]) -> list[str]:
+        self._wake()
+        return self.migrations.start(words)
+
+    def cancel(self, name: str | None = None) -> int:
+        self._wake()
+        return self.migrations.cancel(name)
+
+    def status(self, name: str | None = None) -> list[Reply]:
+        return self.migrations.status(name)
+
+    def synchronise(self, session: Session, words: Sequence[bytes]) -> Reply:
+        self._wake()
+        if session.obeys and not session.is_script:
+            self.migrations.obey(words)
+            self._hide()
+            return OK
+        if session.transaction is not None or session.is_script:
+            raise CommandError("ERR CLUSTER SYNCSLOTS is not allowed in a transaction or script")
+        job = self.migrations.accept(words)
+        if job is None:
+            return NO_REPLY
+        link = self._open_channel(job).link
+        # The session is about to end, so send its replies over the link.
+        replies = b"".join(session.out)
+        session.out.clear()
+        link.adopt(session)
+        link.write(replies + OK.wire)
+        job.begin()
+        if not self._state.pauses.is_active:
+            # Announce the job now. A snapshot that began first would tell a replica of it a second time.
+            self._carry_out(job)
+        return NO_REPLY
+
+    def check_setslot(self, slot: int | None) -> None:
+        self.migrations.check_setslot(slot)
+
+    def owns(self, slot: int) -> bool:
+        return self._cluster.slots[slot] is self._cluster.myself
+
+    def data_dropped(self, slots: Sequence[int] | None = None) -> None:
+        for job in self.migrations.unfinished:
+            if slots is None or not job.slots.isdisjoint(slots):
+                job.abort(Outcome.FLUSHED)
+                self._wake()
+
+    def noted_in(self, options: RdbOptions) -> RdbOptions:
+        return self.migrations.noted_in(options)
+
+    def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
+        self.data_dropped()
+        self.migrations.end_tracked(Outcome.REPORTED, "A new RDB is being loaded")
+        self.migrations.loaded(imports, task)
+        self._hide()
+        self._wake()
+
+    def cluster_changed(self) -> None:
+        for job in list(self._outflows):
+            job.review()
+            if job.outcome is Outcome.SUCCESS:
+                # Delete the keys now, or the node would do it as for any lost slot, with an event for each.
+                self._carry_out(job)
+        if self.migrations.jobs:
+            self._wake()
+
+    def figures(self) -> dict[str, int]:
+        return {
+            "tasks": self.migrations.task_count,
+            "unsent_bytes": sum(job.unsent_bytes for job in self._outflows),
+            "unapplied_bytes": self._unapplied_bytes(),
+            "unapplied_peak": self._unapplied_peak,
+            "snapshots": int(self._server.background.kind == "migration"),
+        }
+
+    def _unapplied_bytes(self) -> int:
+        return sum(channel.link.input_bytes() for job, channel in self._channels.items() if job.is_import)
+
+    # The timer
+
+    def _wake(self) -> None:
+        if not self._is_due:
+            self._schedule(0)
+
+    def _schedule(self, delay_ms: int) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._is_running:
+            self._is_due = not delay_ms
+            self._timer = self._server.call_later(delay_ms, self._work)
+
+    def _work(self) -> None:
+        self._is_due = True  # the next run is scheduled below
+        try:
+            if not self._server.loading.is_active:
+                self._unapplied_peak = max(self._unapplied_peak, self._unapplied_bytes())
+                self.migrations.review(is_primary=self._is_primary)
+                for job in list(self.migrations.jobs):
+                    self._advance(job)
+                self.migrations.tick()
+                self._node.flush()
+        finally:
+            self._is_due = False
+            if self.migrations.needs_ticks:
+                self._schedule(min(map(self._delay_ms, self.migrations.jobs), default=_TICK_MS))
+
+    def _delay_ms(self, job: Job) -> int:
+        channel = self._channels.get(job)
+        if channel is None or self._server.loading.is_active:
+            return _TICK_MS
+        if channel.has_work:
+            return 0
+        is_confirming = isinstance(job, Import) and job.confirming_since_ms is not None
+        return _POLL_MS if job.unsent_bytes or channel.link.inbox or is_confirming else _TICK_MS
+
+    @property
+    def _is_primary(self) -> bool:
+        return not self._node.is_replica and not is_replica(self._state)
+
+    def _advance(self, job: Job) -> None:
+        if job.phase is Phase.WAITING_FOR_ACK and self._state.pauses.is_active:
+            return  # a new import writes to the replication stream, which must stand still during a pause
+        self._carry_out(job)
+        if job in self._outflows:
+            self._outflows[job].regulate()
+        if job in self._channels:
+            self._channels[job].read()
+            self._carry_out(job)
+        job.advance(self.migrations.limits(), self._facts(job))
+        self._carry_out(job)
+
+    def _facts(self, job: Job) -> Facts:
+        server = self._server
+        offset = self._channels[job].awaited_offset if job in self._channels else 0
+        fsync = server.config.text("appendfsync") if server.append_only.is_enabled else "no"
+        is_on_disk = fsync == "no" or server.append_only.synced_offset >= offset
+        is_replicated = all(replica.ack_offset >= offset for replica in server.replicas)
+        return Facts(
+            may_snapshot=not server.background.is_active,
+            may_pause=not self.prevents_pause and job.name not in self._held,
+            may_take_over=not self.prevents_takeover,
+            may_write=not self._state.pauses.is_active,
+            is_copied=is_replicated and (is_on_disk or fsync != "always"),
+            is_on_disk=is_on_disk,
+            has_turn=self.migrations.has_turn(job),
+        )
+
+    # Effects
+
+    def _carry_out(self, job: Job) -> None:
+        if not job.effects:
+            return
+        self._update_pause()
+        # All changes so far must be sent before PAUSED, and counted before replicas are asked about them.
+        self._state.deliver_effects()
+        while job.effects:
+            effect = job.effects.pop(0)
+            if isinstance(effect, Action):
+                self._act(job, effect)
+            elif job in self._channels:
+                self._channels[job].write(encode_request(*effect))
+
+    def _act(self, job: Job, action: Action) -> None:
+        match action:
+            case Action.CONNECT:
+                self._connect(job)
+            case Action.DISCONNECT:
+                self._disconnect(job)
+            case Action.SEND_KEYS:
+                assert isinstance(job, Export)
+                outflow = self._outflows[job] = Outflow(self._server, job, self._channels[job], self._wake)
+                outflow.start(self._state.function_libraries if self.migrations.sends_functions else ())
+            case Action.CONFIRM_COPIES:
+                self._channels[job].awaited_offset = self._state.replication.offset
+                self._server.replicas.request_acknowledgements()
+            case Action.TRIM if self._is_primary:
+                self._trim(job.slots)
+            case Action.ANNOUNCE:
+                self._announce(job)
+
+    def _update_pause(self) -> None:
+        if any(job.pauses_writes for job in self.migrations.jobs):
+            self._state.pauses.pause(None, all_commands=False, purpose=PausePurpose.SLOT_MIGRATION)
+        else:
+            self._state.pauses.unpause(PausePurpose.SLOT_MIGRATION)
+
+    def _open_channel(self, job: Job) -> Channel:
+        flags = self.migrations.import_flags if job.is_import else self.migrations.export_flags
+        channel = self._channels[job] = Channel(self._server, job, flags, self._wake)
+        return channel
+
+    def _connect(self, job: Job) -> None:
+        peer = self._cluster.lookup(job.peer)
+        if peer is None or not peer.ip:
+            job.abort(Outcome.UNREACHABLE, "node not found")
+        else:
+            port = peer.client_port(self._cluster.settings.tls_replication)
+            self._open_channel(job).link.dial(self._server, peer.ip, port)
+
+    def _disconnect(self, job: Job) -> None:
+        if job in self._outflows:
+            self._outflows.pop(job).stop()
+        if job in self._channels:
+            self._channels.pop(job).close()
+
+    def _hide(self) -> None:
+        hide_slots(self._state.keyspace, self.migrations.hidden_slots())
+
+    def _announce(self, job: Job) -> None:
+        self._hide()
+        request, propagation = self.migrations.announcement(job), self._state.propagation
+        if request is not None and self._is_primary and propagation.sinks:
+            propagation.record(propagation.db.index, request)
+        maintenance = self._node.maintenance
+        if maintenance is not None and isinstance(job, Export):
+            notify = maintenance.begin_move if job.outcome is None else maintenance.end_move
+            notify(job.bits)
+
+    def _trim(self, slots: Iterable[int]) -> None:
+        """Delete the keys in those of `slots` that this node does not own, and propagate that."""
+        state = self._state
+        foreign = sorted(slot for slot in slots if not self.owns(slot))
+        request = self.migrations.trim_request(ranges_of(foreign))
+        if count := trim_slots(state, foreign, unlinks=request is None):
+            self._server.log.notice(f"Deleted {count} keys of slots that belong to other nodes")
+            if request is not None:
+                state.settle(0, request)
