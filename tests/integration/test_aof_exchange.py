@@ -11,6 +11,7 @@ import pytest
 from tests.support.checkers import check_aof
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data
+from tests.support.newer_peers import WIDER_PAIRS
 from tests.support.nodes import Node, program, reading, started
 from tests.support.replicating import info, wait_until
 from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, VALKEY_9_1
@@ -56,7 +57,7 @@ def write_on(client: RawClient, rounds: int = 100) -> None:
 
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
-@pytest.mark.parametrize(("writer", "reader"), PAIRS)
+@pytest.mark.parametrize(("writer", "reader"), PAIRS + WIDER_PAIRS)
 def test_aof_directory(writer: str, reader: str, preamble: str) -> None:
     options = (*AOF, "--aof-use-rdb-preamble", preamble)
     with started(writer, options=options) as (source,):
@@ -65,7 +66,7 @@ def test_aof_directory(writer: str, reader: str, preamble: str) -> None:
         rewrite(source)
         write_on(source.client)
         directory = source.server.directory
-        if writer == OURS:
+        if writer.startswith(OURS):
             check_aof(program(reader), directory / "appendonlydir" / "appendonly.aof.manifest")
         with reading(reader, directory, *options) as copy:
             assert_same_data(source.client, copy.client, odd_scores=True)

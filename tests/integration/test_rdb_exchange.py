@@ -11,6 +11,7 @@ import pytest
 from tests.support.checkers import check_rdb
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data, key_digests
+from tests.support.newer_peers import NEWER_PAIRS
 from tests.support.nodes import Node, program, reading, started
 from tests.support.servers import OURS, REDIS_6_2, REDIS_7_0, REDIS_7_2, REDIS_7_4, VALKEY_9_1
 from tests.support.wire import RawClient
@@ -37,12 +38,12 @@ def streams_of(client: RawClient) -> list[bytes]:
     return [key for key, reply in zip(keys, replies, strict=True) if reply == b"+stream\r\n"]
 
 
-@pairs
+@pytest.mark.parametrize(("writer", "reader"), PAIRS + NEWER_PAIRS)
 def test_rdb_file(writer: str, reader: str) -> None:
     with started(writer) as (source,):
         fill(source.client, keys=KEYS, seed=11, odd_scores=True, streams=writer != OURS)
         path = save(source)
-        if writer == OURS:
+        if writer.startswith(OURS):
             check_rdb(program(reader), path)
         with reading(reader, path.parent) as copy:
             assert_same_data(source.client, copy.client, odd_scores=True)

@@ -13,6 +13,7 @@ import pytest
 
 from tests.support.dataset import fill
 from tests.support.digests import assert_same_data, key_digests, wait_for_same_data
+from tests.support.newer_peers import WIDER_PAIRS
 from tests.support.nodes import Node
 from tests.support.nodes import started as started_with
 from tests.support.proxy import ThreadedProxy, proxied
@@ -36,7 +37,7 @@ PAIRS = [(OURS, REDIS_7_0), (OURS, VALKEY_9_1), (REDIS_7_0, OURS), (VALKEY_9_1, 
 REAL = [REDIS_7_0, VALKEY_9_1]
 OPTIONS = ("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "8mb")
 
-pairs = pytest.mark.parametrize(("primary", "replica"), PAIRS)
+pairs = pytest.mark.parametrize(("primary", "replica"), PAIRS + WIDER_PAIRS)
 with_redis = pytest.mark.parametrize(("primary", "replica"), PAIRS[::2])
 real_ones = pytest.mark.parametrize("real", REAL)
 

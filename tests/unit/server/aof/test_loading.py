@@ -8,6 +8,9 @@ import re
 
 import pytest
 
+from pyredis_cluster.keyspace.types.stream import Stream
+from pyredis_cluster.keyspace.types.stream_producers import Producers
+from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.command_stream import encode_request, encode_requests
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log
@@ -452,3 +455,36 @@ class _Nobody:
 
 
 NOBODY = _Nobody()
+
+
+@pytest.mark.parametrize("tail", [b"garbage\r\n", UNIT.replace(b"$4\r\nEXEC", b"?4\r\nEXEC")])
+async def test_a_small_corrupt_tail_is_dropped(disk: SimulatedDisk, tail: bytes) -> None:
+    put(disk, base=BASE, incr=UNIT + tail, manifest=MANIFEST)
+    assert BAD_FORMAT in await refused(disk, redis_version="8.6", aof_load_corrupt_tail_max_size=len(tail))
+    loaded = await Loaded(disk, redis_version="8.6", aof_load_corrupt_tail_max_size=len(tail) + 1).load()
+    assert loaded.get(b"a") == b"2"
+    assert disk.read(f"{DIRECTORY}/a.1.incr.aof") == UNIT
+    assert (
+        "AOF a.1.incr.aof loaded anyway because aof-load-corrupt-tail-max-size is enabled"
+        in loaded.server.logged()
+    )
+
+
+async def test_a_corrupt_tail_stays_unless_the_file_is_the_last(disk: SimulatedDisk) -> None:
+    put(disk, base=BASE + b"garbage", incr=UNIT, manifest=MANIFEST)
+    await refused(disk, redis_version="8.6", aof_load_corrupt_tail_max_size=100)
+    assert disk.read(f"{DIRECTORY}/a.1.base.aof") == BASE + b"garbage"
+
+
+async def test_payloads_of_a_newer_version_are_restored(disk: SimulatedDisk) -> None:
+    payload = dump_payload(Stream(Producers(100, 100)))
+    put(disk, base=encode_request(b"RESTORE", b"s", b"0", payload), incr=b"", manifest=MANIFEST)
+    loaded = await Loaded(disk).load()
+    assert dump_payload(loaded.keyspace.databases[0].values[b"s"]) == dump_payload(Stream())
+
+
+async def test_idempotent_messages_are_added_as_they_were_long_ago(disk: SimulatedDisk) -> None:
+    lines = [b"XADD s IDMP p i %b f v" % entry_id for entry_id in (b"1-0", b"*", b"200000-0", b"*")]
+    put(disk, base=b"", incr=encode_requests(line.split() for line in lines), manifest=MANIFEST)
+    loaded = await Loaded(disk, redis_version="8.6").load()
+    assert [entry_id for entry_id, _ in loaded.keyspace.databases[0].values[b"s"]] == [(1, 0), (200_000, 0)]

@@ -180,13 +180,16 @@ def test_old_data_is_served_while_that_of_the_same_history_is_loaded_beside_it()
     run(scenario)
 
 
-@pytest.mark.parametrize(("where", "kept"), [("on-empty-db", b":0\r\n"), ("swapdb", b":1\r\n")])
-def test_data_is_loaded_while_it_arrives(where: str, kept: bytes) -> None:
+@pytest.mark.parametrize(
+    ("version", "where", "kept"),
+    [("7.2", "on-empty-db", b":0\r\n"), ("7.2", "swapdb", b":1\r\n"), ("8.6", "flushdb", b":0\r\n")],
+)
+def test_data_is_loaded_while_it_arrives(version: str, where: str, kept: bytes) -> None:
     async def scenario(world: World) -> None:
         primary = Primary(world)
-        server = await world.serve(repl_diskless_load=where)
+        server = await world.serve(redis_version=version, repl_diskless_load=where)
         client = await world.peer(server)
-        if where == "swapdb":
+        if where != "on-empty-db":
             await client.call("SET", "old", "1")
         await client.call("REPLICAOF", ADDRESS, 6379)
         link = await primary.accept()

@@ -1,0 +1,22 @@
+"""Pairs of a newer real server and ours, which emulates it, for tests that exchange data."""
+
+from __future__ import annotations
+
+import os
+
+from tests.support.servers import OURS
+
+_ALL = os.environ.get("PYREDIS_TEST_VERSIONS") == "all"
+_OTHERS = ["redis-7.4", "redis-8.0", "redis-8.2", "valkey-8.0", "valkey-8.1", "valkey-9.0"]
+
+TWINS = [
+    (f"{OURS}-{real.removeprefix('redis-')}", real)
+    for real in ["redis-8.6", "valkey-9.1", *(_OTHERS if _ALL else ())]
+]
+"""Ours and the real server, for the newest versions, or with PYREDIS_TEST_VERSIONS=all for each after 7.2."""
+
+NEWER_PAIRS = TWINS + [(real, ours) for ours, real in TWINS]
+"""The same, in both orders."""
+
+WIDER_PAIRS = NEWER_PAIRS if _ALL else []
+"""For slow scenarios: empty unless PYREDIS_TEST_VERSIONS is `all`."""
