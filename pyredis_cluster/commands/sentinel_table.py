@@ -17,7 +17,7 @@ from pyredis_cluster.execution.command import Command
 from pyredis_cluster.execution.interfaces.sentinel import sentinel_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import DEFAULT, Version, is_valkey
+from pyredis_cluster.version import DEFAULT, Version, has, is_valkey
 
 EXTENSIONS: Final = (sentinel_changes, sentinel_views)
 """Modules that add subcommands. They only need to be imported."""
@@ -93,6 +93,10 @@ def sentinel_commands(commands: Mapping[bytes, Command], of: Version = DEFAULT) 
         from pyredis_cluster.commands.sentinel_valkey import valkey_sentinel
 
         return table | valkey_sentinel(of)
+    if has(of, "8.0.0"):
+        from pyredis_cluster.commands.newer.sentinel import with_redis_changes
+
+        return table | with_redis_changes(sentinel.commands, of)
     return table | sentinel.commands
 
 

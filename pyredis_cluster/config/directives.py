@@ -66,7 +66,9 @@ def names_of(of: Version) -> Mapping[str, Directive]:
 def newer_names() -> Mapping[str, Directive]:
     """The directives that any version after the default one adds or changes, by name and by alias."""
     every = [each for of in RELEASES for each in directives_of(of).values()]
-    return MappingProxyType(_by_names([each for each in every if each is not DIRECTIVES.get(each.name)]))
+    newer = [each for each in every if each is not DIRECTIVES.get(each.name)]
+    # What is an alias in one product may be the only name in the other.
+    return MappingProxyType(_by_names(newer) | {each.name: each for each in newer})
 
 
 IGNORED = frozenset({"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands"})

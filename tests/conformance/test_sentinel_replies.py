@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.conformance.personalities import EVERYTHING
 from tests.conformance.sentinel_dialogues import DIALOGUES, requests
 from tests.conformance.sentinel_lab import Names, differences, oracles, with_each
 from tests.support.sentinels import Watched
-from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, find_real_servers, skip_without
+from tests.support.servers import OURS, REDIS_7_0, REDIS_7_2, find_real_servers, real_program, skip_without
 from tests.support.wire import ConnectionClosedError, Node, RawClient, parse
 
 pytestmark = [pytest.mark.real_server, pytest.mark.slow, pytest.mark.long]
@@ -97,6 +98,21 @@ def test_dialogues(tmp_path: Path) -> None:
                 continue
             if reply not in expected and not may_differ(f"{name} / {request}"):
                 wrong.append(f"{name} / {request}\n" + "\n".join(compared(reply, one) for one in expected))
+    assert not wrong, "\n" + "\n".join(wrong)
+
+
+@pytest.mark.skipif(not EVERYTHING, reason="needs PYREDIS_TEST_PERSONALITIES=all")
+@pytest.mark.parametrize("version", ["7.4", "8.0", "8.2", "8.6"])
+def test_dialogues_of_newer_versions(version: str, tmp_path: Path) -> None:
+    programs = [f"{OURS}-{version}", real_program(version).name]
+    ours, real = with_each(programs, lambda program: converse(program, tmp_path)).values()
+    may_differ = differences("reply")
+    wrong = [
+        f"{name} / {request}\n{compared(reply, expected)}"
+        for name in ours
+        for (request, reply), (_, expected) in zip(ours[name], real[name], strict=True)
+        if reply != expected and not may_differ(f"{name} / {request}")
+    ]
     assert not wrong, "\n" + "\n".join(wrong)
 
 

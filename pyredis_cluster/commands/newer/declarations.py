@@ -21,3 +21,5 @@ changes.since(
     drops=NOSCRIPT,
     categories=Category.SLOW | Category.BLOCKING | Category.CONNECTION,
 )
+# Every node accepts SUNSUBSCRIBE, whatever the slots of its channels.
+changes.since("8.6.0", "SUNSUBSCRIBE", get_keys=lambda argv: [])

@@ -1,4 +1,4 @@
-"""The fields of INFO that Redis 8 has added about threads, memory, expiry and replication."""
+"""The fields of INFO that newer Redis versions have about threads, memory, errors and replication."""
 
 from __future__ import annotations
 
@@ -80,3 +80,10 @@ def _with_threads(server: ServerState, fields: Fields) -> Fields:
         yield name, f"{value},io-thread=0" if name.removeprefix("slave").isdigit() else value
         if name == "master_link_up_since_seconds":
             yield "master_client_io_thread", 0
+
+
+@info.edit("Errorstats", "7.4.0")
+def _unless_too_many(server: ServerState, fields: Fields) -> Fields:
+    """Redis gives up this section when there are too many error codes, until CONFIG RESETSTAT."""
+    has_overflown = b"ERRORSTATS_OVERFLOW" in server.statistics.errors
+    return [("errorstat_ERRORSTATS_DISABLED", "count=1")] if has_overflown else fields

@@ -20,5 +20,11 @@ def leaves_slot(pattern: bytes, key: bytes) -> bool:
     return not closing or not tag or b"*" in before + tag or key_slot(tag) != key_slot(key)
 
 
-sort.since("7.4.0,valkey-8.0.0", "SORT")(partial(run_sort, leaves_slot=leaves_slot, may_store=True))
-sort.since("7.4.0,valkey-8.0.0", "SORT_RO")(partial(run_sort, leaves_slot=leaves_slot, may_store=False))
+def _names_other_slot(pattern: bytes, key: bytes) -> bool:
+    """Like `leaves_slot`, but `#`, which stands for the element itself, is not taken for a key."""
+    return pattern != b"#" and leaves_slot(pattern, key)
+
+
+for _since, _check in (("valkey-8.0.0", leaves_slot), ("7.4.0,valkey-8.1.0", _names_other_slot)):
+    sort.since(_since, "SORT")(partial(run_sort, leaves_slot=_check, may_store=True))
+    sort.since(_since, "SORT_RO")(partial(run_sort, leaves_slot=_check, may_store=False))

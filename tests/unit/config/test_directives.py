@@ -9,10 +9,14 @@ import pytest
 
 import pyredis_cluster
 from pyredis_cluster.config.directives import DIRECTIVES
+from pyredis_cluster.config.tables.newer import added
 
 ROOT = Path(pyredis_cluster.__file__).parent
 
 NAMED_BY_PATTERN = {
+    "commandlog-large-reply-max-len",
+    "commandlog-large-request-max-len",
+    "commandlog-request-larger-than",
     "enable-debug-command",
     "enable-module-command",
     "shutdown-on-sigint",
@@ -39,4 +43,5 @@ def test_the_table_says_which_directives_act() -> None:
     read = names_in_code() | NAMED_BY_PATTERN
     acting = {name for name, directive in DIRECTIVES.items() if directive.acts}
     assert acting - read == set()
+    assert {each.name for each in added() if each.acts} - read == set()
     assert (read & set(DIRECTIVES)) - acting == set()

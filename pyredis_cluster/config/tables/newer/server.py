@@ -64,6 +64,7 @@ DIRECTIVES: Declarations = [
         since="8.6.0,valkey-9.0.0",
     ),
     changed("tls-auth-clients-user", "valkey-9.1.0", kind=_CertificateField("CN", "URI", "off")),
+    changed("io-threads-do-reads", "8.0.0", is_retired=True),
     changed("maxmemory-policy", "8.6.0", kind=_POLICIES),
     changed("notify-keyspace-events", "8.2.0", kind=KeyspaceEvents(with_overwrites=True)),
 ]
