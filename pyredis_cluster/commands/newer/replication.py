@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
+from pyredis_cluster.commands.cluster import as_text, cluster_node
 from pyredis_cluster.commands.replication import Option, replconf, zero_or_one
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
@@ -20,7 +21,6 @@ from pyredis_cluster.replication.primary import Replica
 
 server = Additions("server")
 
-_NO_CLUSTER = CommandError("ERR This instance has cluster support disabled")
 _RELEASE = re.compile(rb"(\d{0,9})\.(\d{0,9})\.(\d{0,9})")
 _MAX_PART = 255
 
@@ -48,12 +48,9 @@ def _set_version(call: Call, replica: Replica, value: bytes) -> None:
 
 
 def _set_node_id(call: Call, replica: Replica, value: bytes) -> None:
-    cluster = call.server.cluster
-    if cluster is None:
-        raise _NO_CLUSTER
-    node_id = value.decode("utf-8", "replace")
+    node_id = as_text(value)
     # This raises the error for an unknown node.
-    cluster.failure_reports(node_id)
+    cluster_node(call).failure_reports(node_id)
     replica.node_id = node_id
 
 

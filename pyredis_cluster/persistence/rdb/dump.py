@@ -39,8 +39,8 @@ _VERSION_OF_TYPE = {
     opcodes.TYPE_STREAM_LISTPACKS_3: 11,
     opcodes.TYPE_STREAM_LISTPACKS_4: opcodes.REDIS_8_6_VERSION,
     opcodes.TYPE_HASH_2: opcodes.VALKEY_VERSION,
-    opcodes.TYPE_HASH_METADATA: opcodes.NEWEST_REDIS_VERSION,
-    opcodes.TYPE_HASH_LISTPACK_EX: opcodes.NEWEST_REDIS_VERSION,
+    opcodes.TYPE_HASH_METADATA: opcodes.REDIS_7_4_VERSION,
+    opcodes.TYPE_HASH_LISTPACK_EX: opcodes.REDIS_7_4_VERSION,
 }
 _VERSION_BYTES = 2
 FUNCTIONS_VERSION: Final = 10
@@ -48,7 +48,7 @@ _FOOTER_BYTES = _VERSION_BYTES + opcodes.CHECKSUM_BYTES
 
 _OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
 _OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
-_USUAL: Final = _OF_VALKEY_9 | {0, opcodes.NEWEST_REDIS_VERSION}
+_USUAL: Final = _OF_VALKEY_9 | {0, opcodes.REDIS_7_4_VERSION}
 _KNOWN: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
 
 _WRONG_FOOTER = CommandError("ERR DUMP payload version or checksum are wrong")

@@ -81,7 +81,7 @@ def read_hash_with_times(
     and IndexError at the end of the data.
     """
     is_valkey = version >= opcodes.VALKEY_VERSION
-    if not is_valkey and version >= opcodes.NEWEST_REDIS_VERSION:
+    if not is_valkey and version >= opcodes.REDIS_7_4_VERSION:
         if kind in (opcodes.TYPE_HASH_METADATA_PRE_GA, opcodes.TYPE_HASH_LISTPACK_EX_PRE_GA):
             raise RdbError("Pre-release format of hashes with fields that expire not supported", position)
         read = _REDIS_READERS.get(kind)

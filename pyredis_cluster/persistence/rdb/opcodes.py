@@ -13,7 +13,7 @@ from typing import Final
 
 RDB_VERSION: Final = 11
 """The version of Redis 7.2."""
-NEWEST_REDIS_VERSION: Final = 12
+REDIS_7_4_VERSION: Final = 12
 """The version of Redis 7.4. It is written only if a hash has fields that expire on this server."""
 REDIS_8_6_VERSION: Final = 13
 """The version of Redis 8.6."""

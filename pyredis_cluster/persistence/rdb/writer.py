@@ -172,5 +172,5 @@ def file_version(values: Iterable[Value], *, has_functions: bool = False) -> int
     timed = [cast("TimedHash", value) for value in values if value.has_field_times]
     for value in timed:
         if value.times:
-            return opcodes.NEWEST_REDIS_VERSION if value.has_redis_form else opcodes.VALKEY_VERSION
+            return opcodes.REDIS_7_4_VERSION if value.has_redis_form else opcodes.VALKEY_VERSION
     return FUNCTIONS_VERSION if has_functions else OLDEST_VERSION

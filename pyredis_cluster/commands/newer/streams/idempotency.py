@@ -86,8 +86,8 @@ def _producers(stream: object) -> Producers:
     "8.6.0",
     "XADD",
     syntax=XADD_SYNTAX.format(
-        "idmp=[idmpauto-with-pid=(idmpauto-token=IDMPAUTO pid:string) | "
-        "idmp-with-pid-iid=(idmp-token=IDMP pid:string iid:string)]"
+        "idmp=[idmpauto-with-pid=((idmpauto-token=IDMPAUTO) pid:string) | "
+        "idmp-with-pid-iid=((idmp-token=IDMP) pid:string iid:string)]"
     ),
 )
 def xadd_once(call: Call, argv: list[bytes]) -> Reply:
@@ -134,8 +134,8 @@ def _existing(call: Call, key: bytes) -> Stream:
     flags=WRITE | FAST,
     keys=_KEY,
     since="8.6.0",
-    syntax="key idmp-duration-block=[idmp-duration-token=IDMP-DURATION duration:integer] "
-    "idmp-maxsize-block=[idmp-maxsize-token=IDMP-MAXSIZE maxsize:integer]",
+    syntax="key idmp-duration-block=[(idmp-duration-token=IDMP-DURATION) duration:integer] "
+    "idmp-maxsize-block=[(idmp-maxsize-token=IDMP-MAXSIZE) maxsize:integer]",
     summary="Sets how many repeated messages a stream recognizes, and for how long.",
 )
 def xcfgset(call: Call, argv: list[bytes]) -> Reply:
