@@ -31,7 +31,7 @@ def keys(call: Call, argv: list[bytes]) -> Reply:
     db = call.db
     found = list(db.values) if argv[1] == b"*" else list(filter(compile_glob(argv[1]), db.values))
     expires = db.expires
-    if expires:
+    if expires and not call.keyspace.keeps_expired:
         now_ms = call.now_ms
         found = [key for key in found if key not in expires or expires[key] >= now_ms]
     return found

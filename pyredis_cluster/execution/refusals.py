@@ -23,6 +23,8 @@ class Refusals:
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
     not_in_multi: str = "Command not allowed inside a transaction"
     """The error for a command with the flag NO_MULTI. `%s` stands for its name."""
+    joins_quotes: bool = False
+    """Whether text may follow a closing quote in an inline request."""
     asks_for_login_first: bool = False
     """Whether a client that has not logged in gets NOAUTH even for unknown commands and wrong arguments."""
     redirects_blocked_clients: bool = False
@@ -54,6 +56,7 @@ _SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, ch
 _VALKEY_9_0 = replace(
     _SINCE_7_4,
     not_in_multi="Command '%s' not allowed inside a transaction",
+    joins_quotes=True,
     asks_for_login_first=True,
     redirects_blocked_clients=True,
 )

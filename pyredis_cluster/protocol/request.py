@@ -85,12 +85,14 @@ class StrictParser:
         "_buffer",
         "_bulk_length",
         "_bulk_max_bytes",
+        "_joins_quotes",
         "_missing",
         "_position",
         "longest_argument",
     )
 
-    def __init__(self, bulk_max_bytes: int = DEFAULT_BULK_MAX_BYTES) -> None:
+    def __init__(self, bulk_max_bytes: int = DEFAULT_BULK_MAX_BYTES, *, joins_quotes: bool = False) -> None:
+        self._joins_quotes = joins_quotes
         self._buffer = bytearray()
         self._position = 0
         self._missing = 0
@@ -166,7 +168,7 @@ class StrictParser:
         if line.endswith(b"\r"):
             line = line[:-1]
         try:
-            words = split_words(line)
+            words = split_words(line, joins_quotes=self._joins_quotes)
         except UnbalancedQuotes:
             raise ProtocolError(b"unbalanced quotes in request") from None
         if words:
@@ -278,9 +280,9 @@ class RequestParser:
 
     __slots__ = ("_authenticated", "_hiredis", "_is_regular", "_strict", "completed")
 
-    def __init__(self, bulk_max_bytes: int = DEFAULT_BULK_MAX_BYTES) -> None:
+    def __init__(self, bulk_max_bytes: int = DEFAULT_BULK_MAX_BYTES, *, joins_quotes: bool = False) -> None:
         self._hiredis = hiredis.Reader(notEnoughData=_INCOMPLETE)
-        self._strict = StrictParser(bulk_max_bytes)
+        self._strict = StrictParser(bulk_max_bytes, joins_quotes=joins_quotes)
         self._authenticated = True
         self._is_regular = True
         self.completed: list[Request] = []

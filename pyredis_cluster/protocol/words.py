@@ -33,12 +33,14 @@ class UnbalancedQuotes(ValueError):  # noqa: N818 - named for what is wrong
     """A quote is not closed, or its end is directly followed by another character."""
 
 
-def split_words(line: bytes) -> list[bytes]:
+def split_words(line: bytes, *, joins_quotes: bool = False) -> list[bytes]:
     r"""The words of `line`, with quotes and escapes resolved.
 
     Words are separated by blanks. ``"…"`` supports ``\n \r \t \b \a \xHH`` and ``\`` before any other byte;
     ``'…'`` supports only ``\'``. A quote may begin within a word, and its end is the end of the word. A NUL
     byte ends the line, since it is a C string in Redis. Raises `UnbalancedQuotes`.
+
+    With `joins_quotes`, a word goes on after a quote has ended, as in a shell and in Valkey 9.
     """
     if _NEEDS_CARE(line) is None:
         return line.split()
@@ -52,6 +54,11 @@ def split_words(line: bytes) -> list[bytes]:
         if at >= end:
             return words
         word, at = _next_word(line, at)
+        while at < end and line[at] not in _BLANKS:
+            if not joins_quotes:
+                raise UnbalancedQuotes("unbalanced quotes")
+            rest, at = _next_word(line, at)
+            word += rest
         words.append(word)
 
 
@@ -80,7 +87,7 @@ def _double_quoted(line: bytes, at: int, pieces: list[bytes]) -> int:
     while at < end:
         byte = line[at]
         if byte == 0x22:
-            return _after_closing(line, at + 1)
+            return at + 1
         if byte == 0x5C:
             if match := _HEX.match(line, at):
                 pieces.append(bytes.fromhex(match[1].decode()))
@@ -103,7 +110,7 @@ def _single_quoted(line: bytes, at: int, pieces: list[bytes]) -> int:
     while at < end:
         byte = line[at]
         if byte == 0x27:
-            return _after_closing(line, at + 1)
+            return at + 1
         if byte == 0x5C:
             escaped = line[at + 1 : at + 2] == b"'"
             pieces.append(b"'" if escaped else b"\\")
@@ -114,12 +121,6 @@ def _single_quoted(line: bytes, at: int, pieces: list[bytes]) -> int:
             pieces.append(match[0])
             at = match.end()
     raise UnbalancedQuotes("unbalanced quotes")
-
-
-def _after_closing(line: bytes, at: int) -> int:
-    if at < len(line) and line[at] not in _BLANKS:
-        raise UnbalancedQuotes("unbalanced quotes")
-    return at
 
 
 def quote_word(data: bytes) -> bytes:

@@ -28,7 +28,7 @@ DIFFERENCES = Path(__file__).parent / "differences"
 MARKS = {"resp3", "standalone", "cluster", "perhaps", "crashes"}
 """Words in the list of differences: the difference exists only with RESP3, in one mode, or by chance.
 
-A section with `crashes` ends the real server, and is not run.
+A section with `crashes` ends or damages the real server, and is not run.
 """
 
 

@@ -11,7 +11,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
 _PHRASES = {
-    "valkey-9.1.0": {"This Redis command is not": "This Valkey command is not"},
+    "valkey-9.1.0": {
+        "This Redis command is not": "This Valkey command is not",
+        "Script attempted to access a non local": "Attempted to access a non local",
+    },
     "valkey-9.0.0": {"This Redis command is not": "This {name} command is not"},
     "valkey-8.0.0": {
         "LOADING Redis": "LOADING {name}",

@@ -80,7 +80,7 @@ class ClientConnection(asyncio.Protocol):
     def __init__(self, server: Server) -> None:
         self._server = server
         self._state = server.state
-        self._parser = RequestParser()
+        self._parser = RequestParser(joins_quotes=server.state.refusals.joins_quotes)
         self._parse: Callable[[bytes], list[Request]] = self._parser.parse
         self._transport: asyncio.Transport | None = None
         self._is_reading = True
@@ -104,7 +104,7 @@ class ClientConnection(asyncio.Protocol):
         if refusal is not None:
             # Over TLS, send no `maxclients` error: Redis refuses such clients before the handshake.
             if refusal is PROTECTED or transport.get_extra_info("ssl_object") is None:
-                transport.write(b"-%b\r\n" % refusal.message)
+                transport.write(b"-%b\r\n" % self._state.worded(refusal.message))
             transport.close()
             return
         session = self.session = self._state.open_session(self)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from functools import partial
 
 from pyredis_cluster.commands.object import object_encoding, object_refcount
@@ -18,24 +17,18 @@ objects = Additions("generic")
 _SLOW_FIELDS = re.compile(rb" (serializedlength|ql_uncompressed_size):\d+")
 _EXPIRY_BYTES = 8
 _SHORT_KEY_BYTES = 31
-"""In 9.1, a key up to this length has a header of one byte instead of three."""
+_ROOM = {"valkey-8.1.0": (41, 41), "valkey-9.0.0": (41, 39), "valkey-9.1.0": (113, 111)}
+"""The bytes that an object has for key, value and expiry time: with a short key, and with a longer one."""
 
 
-def _fits_in_8_1(key: bytes, value_bytes: int) -> bool:
-    return 23 + len(key) + value_bytes <= 64
-
-
-def _fits_in_9_1(key: bytes, value_bytes: int) -> bool:
-    return (15 if 0 < len(key) <= _SHORT_KEY_BYTES else 17) + len(key) + value_bytes <= 128
-
-
-def _encoding(fits: Callable[[bytes, int], bool], call: Call, argv: list[bytes]) -> Reply:
-    """OBJECT ENCODING: a string is `embstr` if headers, key, value and expiry time fit in one object."""
+def _encoding(room: tuple[int, int], call: Call, argv: list[bytes]) -> Reply:
+    """OBJECT ENCODING: a string is `embstr` if it fits in its object."""
     key, name = argv[2], object_encoding(call, argv)
     value = call.db.values.get(key)
     if name in (None, b"int") or not isinstance(value, String) or isinstance(value.data, bytearray):
         return name
-    return b"embstr" if fits(key, len(value) + _EXPIRY_BYTES * (key in call.db.expires)) else b"raw"
+    size = len(key) + len(value) + _EXPIRY_BYTES * (key in call.db.expires)
+    return b"embstr" if size <= room[len(key) > _SHORT_KEY_BYTES] else b"raw"
 
 
 @objects.since("valkey-8.1.0", "OBJECT REFCOUNT")
@@ -60,5 +53,5 @@ def _with_fast_object(debug: Handler) -> Handler:
 
 
 objects.since("valkey-8.0.0", "DEBUG", wrap=_with_fast_object)
-objects.since("valkey-8.1.0", "OBJECT ENCODING")(partial(_encoding, _fits_in_8_1))
-objects.since("valkey-9.1.0", "OBJECT ENCODING")(partial(_encoding, _fits_in_9_1))
+for _since, _room in _ROOM.items():
+    objects.since(_since, "OBJECT ENCODING")(partial(_encoding, _room))
