@@ -20,7 +20,15 @@ pytest_plugins = "pytester"
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
-DOCUMENTS = ("README.md", "docs/recipes.md", "docs/seeds.md", "docs/sentinel.md", "docs/versions.md")
+DOCUMENTS = (
+    "README.md",
+    "docs/maintenance.md",
+    "docs/recipes.md",
+    "docs/vector-sets.md",
+    "docs/seeds.md",
+    "docs/sentinel.md",
+    "docs/versions.md",
+)
 # A code block can begin with a comment that names its file. Code blocks with tests do not need one.
 _FILE = re.compile(r"# (\S+\.py)\n")
 _TESTS = re.compile(r"^ *(async )?def test_", re.MULTILINE)

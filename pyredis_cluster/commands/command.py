@@ -131,7 +131,11 @@ def command_list(call: Call, argv: list[bytes]) -> Reply:
         raise SYNTAX_ERROR
     kind, wanted = argv[3].lower(), argv[4]
     if kind == b"module":
-        return [each.name for each in _all_commands(call) if wanted and each.docs.module.encode() == wanted]
+        return [
+            each.name
+            for each in _all_commands(call)
+            if wanted and each.docs.module.encode() == wanted.lower()
+        ]
     if kind == b"aclcat":
         category = category_named(wanted)
         return [each.name for each in _all_commands(call) if each.categories & category]

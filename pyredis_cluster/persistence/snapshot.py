@@ -75,15 +75,18 @@ class _Large:
         """Encode all remaining pieces at once, so that the value may change afterwards."""
         self._pieces = iter(list(self._pieces))
 
-    def take(self, size: int) -> bytes:
-        """The next pieces of the encoded value, about `size` bytes; b"" after the last one."""
+    def take(self, size: int) -> list[bytes]:
+        """The next pieces of the encoded value, about `size` bytes; none after the last one.
+
+        An empty piece stands for work without output, and ends the slice.
+        """
         taken: list[bytes] = []
         for piece in self._pieces:
             taken.append(piece)
             size -= len(piece)
-            if size <= 0:
+            if size <= 0 or not piece:
                 break
-        return b"".join(taken)
+        return taken
 
 
 class Snapshot:
@@ -194,5 +197,5 @@ class Snapshot:
 
     def _write_large(self, large: _Large) -> Iterator[list[bytes]]:
         while taken := large.take(self._slice_bytes):
-            yield [taken]
+            yield taken
         self._large = None

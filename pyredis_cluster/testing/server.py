@@ -57,6 +57,9 @@ class Server(Hosted[Node]):
         node = self.nodes[0]
         if node.is_up:
             node.resume()
+            maintenance = node.server.state.maintenance
+            if maintenance is not None and maintenance.is_replacing:
+                node.kill()  # the replacement would go on, and close the connections of the next test
         if node.is_up and not node.is_replica and not self.surroundings.is_time_moved:
             node.clear()
         else:

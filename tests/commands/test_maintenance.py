@@ -188,6 +188,24 @@ async def test_finished_and_abandoned_slot_migrations():
             assert await client.is_silent()
 
 
+@pytest.mark.parametrize("version", [{"redis-version": "8.6"}, {"valkey-version": "9.1"}])
+@virtual_time
+async def test_atomic_slot_migration(version):
+    async with Cluster(primaries=2, replicas_per_primary=0, config=ENABLED | version) as cluster:
+        source, target = cluster.nodes
+        await asyncio.sleep(10)  # nodes of Redis first agree on the secret for their internal connections
+        target.faults.wire(latency_ms=50)
+        async with listener(source) as client:
+            if "redis-version" in version:
+                target.run("CLUSTER", "MIGRATION", "IMPORT", 5, 9)
+            else:
+                source.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 5, 9, "NODE", target.node_id)
+            assert await notification(client) == ["SMIGRATING", "5-9"]
+            assert cluster.node_for(5) is source
+            assert await notification(client) == ["SMIGRATED", [[source.address, target.address, "5-9"]]]
+            assert await client.is_silent(2)
+
+
 @virtual_time
 async def test_replacement_of_a_single_server():
     async with Server(config=ENABLED) as node, listener(node) as old, peer(node.port) as control:
@@ -216,6 +234,18 @@ async def test_a_server_ends_during_its_replacement():
         node.kill()
         with pytest.raises(RuntimeError, match="ended during"):
             await replacement
+
+
+@virtual_time
+async def test_a_replacement_does_not_outlast_a_reset():
+    server = Server(config=ENABLED)
+    async with server as node:
+        async with listener(node) as client:
+            client.send(b"FAULT NODE %d REPLACE PAUSE 100\r\n" % node.port)
+            await notification(client)
+        await server.reset()
+        async with listener(node) as client:
+            assert await client.is_silent(2)
 
 
 @virtual_time

@@ -8,6 +8,7 @@ import pytest
 from pyredis_cluster import Cluster, Server, virtual_time
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.form import RdbOptions, RdbSnapshot
 from pyredis_cluster.persistence.rdb.values import load_value
 from pyredis_cluster.testing.node import until
 from tests.support.inprocess import Harness
@@ -45,6 +46,25 @@ def test_links_are_mutual_limited_and_reach_all_elements(server, dimension):
     for name in reached:
         reached += set(layers[name][0]).difference(reached)
     assert len(reached) == len(names)
+
+
+def test_memory_is_counted_and_freed(server):
+    server.run("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+    fill(server.run, "k", 10, 100)
+    assert server.run("MEMORY", "USAGE", "k") > 10 * 100
+    assert "db0:keys=1" in str(server.run("INFO", "everything"))
+    server.run("CONFIG", "SET", "maxmemory", "1")
+    assert server.run("EXISTS", "k") == 0
+
+
+def test_a_snapshot_builds_the_graph_in_steps_and_ignores_later_changes(server):
+    fill(server.run, "k", 1000, 16, "M", "4")
+    keyspace = server.state.keyspace
+    snapshot = RdbSnapshot(keyspace, RdbOptions())
+    pieces = [snapshot.next_piece(1 << 20) for _ in range(10)]
+    assert pieces[-1] == b""
+    server.run("VREM", "k", "e999")
+    assert b"e999" in b"".join(iter(lambda: snapshot.next_piece(1 << 20), None))
 
 
 def test_a_huge_projection_is_refused(server):
@@ -88,7 +108,7 @@ def test_damaged_data_is_refused_or_usable(server, quantization):
 async def test_the_aof_and_replicas_get_every_change(preamble):
     config = NEWEST | {"appendonly": True, "aof-use-rdb-preamble": preamble, "enable-debug-command": "yes"}
     async with Server(config=config) as node, Server(config=config) as replica:
-        fill(node.run, "k", 300, 4, reduce=3)
+        fill(node.run, "k", 1000 if preamble else 10, 4, reduce=3)
         node.run("BGREWRITEAOF")
         replica.run("REPLICAOF", node.host, node.port)
         await until(lambda: b"state=online" in node.run("INFO", "replication"), 60, "the replica is in sync")

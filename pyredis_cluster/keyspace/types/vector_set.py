@@ -121,7 +121,7 @@ class VectorSet(Value):
         yield [b"%d" % len(self), b"%d" % self.quantization.dimension]
         for name, vector in self.vectors.items():
             attributes = self.attributes.get(name)
-            yield [vector.data, name, attributes] if attributes else [vector.data, name]
+            yield [vector.data, name] if attributes is None else [vector.data, name, attributes]
 
     def encoding(self) -> bytes:
         return b"raw"

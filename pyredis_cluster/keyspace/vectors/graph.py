@@ -24,7 +24,7 @@ Layer: TypeAlias = dict[int, list[int]]
 _THINNING: Final = 4
 """Each layer has one in so many elements of the layer below."""
 _SIGNATURE_BITS: Final = 512
-"""Signatures have at least about this length."""
+_MOST_BITS_PER_COMPONENT: Final = 64
 _ORDERS: Final = 4
 _WINDOW: Final = 12
 """How many elements on each side, in each order, are candidates for links."""
@@ -60,7 +60,7 @@ def build_layers(vectors: Iterable[Sequence[float]], max_links: int) -> Generato
 def _signature(values: Sequence[float]) -> int:
     """On which side of some planes through the origin a vector lies. Each compares two components."""
     numbers = list(values)
-    rounds = _SIGNATURE_BITS // len(numbers) + 1
+    rounds = min(_SIGNATURE_BITS // len(numbers) + 1, _MOST_BITS_PER_COMPONENT)
     sides = bytearray()
     for turn in range(rounds):
         shift, slope = 1 + turn % max(len(numbers) - 1, 1), (-1) ** turn * turn / rounds

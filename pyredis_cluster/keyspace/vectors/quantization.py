@@ -41,7 +41,7 @@ class Quantization(ABC):
 
     def encode(self, values: Sequence[float]) -> Vector:
         """The stored form of a vector of 32-bit floats."""
-        norm = rounded(math.sqrt(float32.dot(values, values))) or 1.0
+        norm = float32.norm(values) or 1.0
         data, peak = self._pack(all_rounded([value / norm for value in values]))
         return self.vector(data, norm, peak)
 

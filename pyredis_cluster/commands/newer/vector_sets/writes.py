@@ -58,7 +58,7 @@ class _Addition:
     arity=-5,
     flags=WRITE | DENYOOM,
     syntax=(
-        "key reduce=[REDUCE (dim:integer)] format=<FP32 | VALUES> vector element [CAS]"
+        "key [REDUCE reduce=(dim:integer)] format=<FP32 | VALUES> vector element [CAS]"
         " quant_type=[NOQUANT | BIN | Q8] [EF build-exploration-factor:integer] [SETATTR attributes]"
         " [M numlinks:integer]"
     ),
