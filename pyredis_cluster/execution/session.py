@@ -359,6 +359,11 @@ class Session:
         if not self.is_closing:
             self.pending.extend(requests)
 
+    @property
+    def may_cross_slots(self) -> bool:
+        """Whether the requests are those of a script that may use keys of several slots."""
+        return False
+
     def time_us(self) -> int:
         """The Unix time in microseconds for the command TIME. It stands still while a transaction runs."""
         now_us = self.server.clock.unix_ns() // 1000

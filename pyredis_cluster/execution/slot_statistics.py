@@ -33,6 +33,7 @@ class SlotStatistics:
         self._bytes_out: Counter[int] = Counter()
         self._transaction_slot: int | None = None
         """The slot of the requests that the running EXEC has run so far."""
+        self._script_crosses = False
         # As in Redis, memory is only shown if that was enabled at the start, and ever since.
         self._enabled = {"mem"} if has(server.version, "8.4.0") else set()
         if server.config.has(_DIRECTIVE):
@@ -81,16 +82,15 @@ class SlotStatistics:
     def _count(
         self, session: Session, entry: Entry, argv: list[bytes], reply: Reply, elapsed_ns: int
     ) -> None:
-        """Count a command. Time and reply of a script or transaction include those of its commands."""
-        if session.is_script or session.obeys:
+        """Count a command. As in Redis, the replies that a script gets count as output, too."""
+        slot = self._slot_of(session, entry, argv)
+        if slot is None or session.obeys:
+            return
+        if session.is_script:
+            if "net" in self._enabled:
+                self._bytes_out[slot] += len(encode(reply, session.resp))
             return
         is_exec = entry.command.name == "exec"
-        if is_exec:
-            slot, self._transaction_slot = self._transaction_slot, None
-        else:
-            slot = next((key_slot(argv[position]) for position in key_positions(entry, argv)), None)
-        if slot is None:
-            return
         is_nested = not is_exec and session.transaction is not None and session.transaction.execution
         if is_nested:
             self._transaction_slot = slot
@@ -105,10 +105,22 @@ class SlotStatistics:
             replied = 0 if session.is_silent else len(encode(reply, session.resp))
             self._bytes_out[slot] += replied + self._replicated_bytes(session, argv)
 
+    def _slot_of(self, session: Session, entry: Entry, argv: list[bytes]) -> int | None:
+        """The slot for which a command counts. A script that may use several slots counts for none."""
+        if session.is_script:
+            self._script_crosses = session.may_cross_slots
+        elif self._script_crosses:
+            self._script_crosses = False
+            return None
+        if entry.command.name == "exec":
+            slot, self._transaction_slot = self._transaction_slot, None
+            return slot
+        return next((key_slot(argv[position]) for position in key_positions(entry, argv)), None)
+
     def _replicated_bytes(self, session: Session, argv: list[bytes]) -> int:
-        """The bytes that all replicas get for the request that has just run."""
+        """The bytes that all replicas get for the request that has just run; as in Redis, 0 after a wait."""
         replicas, propagation = self._server.replicas, self._server.propagation
-        if not replicas:
+        if not replicas or session.retrying:
             return 0
         propagation.collect(session.call.db.index, argv)
         return len(replicas) * len(encode_requests(propagation.for_replicas()))

@@ -158,6 +158,11 @@ class ScriptSession(Session):
             raise CommandError("ERR Wrong number of args for redis.acl_check_cmd()")
         return self.user.denial(entry.command, argv, self.call.db.index) is None
 
+    @property
+    def may_cross_slots(self) -> bool:
+        """Whether the running script may use keys of several slots."""
+        return self.run is not None and self.run.code.allows_cross_slot
+
     def time_us(self) -> int:
         """The Unix time in microseconds that the script sees. It does not change during the run."""
         run = self.run

@@ -15,6 +15,7 @@ from pyredis_cluster.execution.command import (
 )
 from pyredis_cluster.execution.help import with_help
 from pyredis_cluster.protocol.reply import Reply, Status
+from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -88,6 +89,15 @@ cluster.since(
     "CLUSTER SHARDS",
     history="Added shard level `id` field and node level `availability-zone` field.",
 )
+
+
+@cluster.since("valkey-9.1.0", "CLUSTER KEYSLOT")
+def keyslot(call: Call, argv: list[bytes]) -> Reply:
+    """CLUSTER KEYSLOT key
+
+    The hash slot of the key, even if this server is no cluster node.
+    """
+    return key_slot(argv[2])
 
 
 @info.section("Cluster Info", "valkey-9.1.0", after="Cluster", groups=("cluster_info", "all", "everything"))

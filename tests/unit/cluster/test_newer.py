@@ -1,0 +1,136 @@
+"""The decisions of one node that emulates Redis 8 or Valkey."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+import pytest
+
+from pyredis_cluster.cluster import admin, wire
+from pyredis_cluster.cluster.describe import describe_info
+from pyredis_cluster.cluster.framer import Framer
+from pyredis_cluster.cluster.messages import BusProtocolError, Extensions, Gossip, Published, encode_light
+from pyredis_cluster.cluster.ready import Delivery, PauseWrites
+from pyredis_cluster.cluster.sending import choose_gossip, publish
+from pyredis_cluster.cluster.wire import Detail, MessageType
+from pyredis_cluster.config.config import Config
+from pyredis_cluster.server.cluster.settings import cluster_settings
+from pyredis_cluster.testing.settings import set_directives
+from pyredis_cluster.version import directive_for
+from tests.unit.cluster.bench import A, B, Bench, sent
+
+VALKEY = wire.READS_LIGHT_PUBLISH
+LIGHT = encode_light(MessageType.PUBLISH, Published(b"news", b"hello"))
+ANNOUNCED = {
+    "cluster-announce-client-ipv4": "127.0.0.9",
+    "cluster-announce-client-ipv6": "::1",
+    "cluster-announce-client-port": 7,
+    "cluster-announce-client-tls-port": 8,
+    "availability-zone": "east",
+}
+
+
+def bench_of(name, directives=(), nodes_conf=""):
+    config = Config()
+    set_directives(config, dict([directive_for(name)]) | dict(directives))
+    return Bench(nodes_conf, **asdict(cluster_settings(config)))
+
+
+def ping(bench, extensions=(), flags=0):
+    """Deliver a PING of node A. Returns the newer extensions of the PONG."""
+    if A not in bench.state.nodes:
+        bench.peer(A)
+    [(_, pong)] = sent(bench.hear(MessageType.PING, A, Gossip((), Extensions(newer=extensions)), flags=flags))
+    return pong.body.extensions.newer
+
+
+def test_the_lowest_secret_wins():
+    bench = bench_of("8.0")
+    for secret in (b"0" * 40, b"f" * 40, b"0" * 8):
+        ping(bench, ((4, secret),))
+    assert ping(bench) == ((4, b"0" * 40),)
+
+
+def test_the_products_do_not_exchange_extension_4():
+    assert ping(bench_of("8.0"), flags=VALKEY) == ()
+    bench = bench_of("valkey-9.1", ANNOUNCED)
+    assert 4 not in dict(ping(bench, ((4, b"0" * 40),)))
+    assert not bench.state.nodes[A].details
+
+
+@pytest.mark.parametrize(
+    ("name", "count"), [("valkey-9.1", 5), ("valkey-9.0", 4), ("valkey-8.0", 2), ("7.2", 0)]
+)
+def test_a_node_keeps_the_details_that_its_version_knows(name, count):
+    extensions = ping(bench_of("valkey-9.1", ANNOUNCED), flags=VALKEY)
+    newest, bench = bench_of("valkey-9.1"), bench_of(name)
+    for each in (newest, bench):
+        ping(each, extensions, VALKEY)
+    for each in (bench, bench_of(name, nodes_conf=newest.core.config_text())):
+        assert list(each.state.nodes[A].details.values()) == list(map(str, ANNOUNCED.values()))[:count]
+
+
+def test_no_detail_makes_the_file_unreadable():
+    bench = bench_of("valkey-9.1")
+    ping(bench, ((4, b"a b"), (6, b""), (8, b"far, far away")), VALKEY)
+    assert bench.state.nodes[A].details == {Detail.ZONE: "far, far away"}
+    assert not bench_of("valkey-9.1", nodes_conf=bench.core.config_text()).state.nodes[A].details
+
+
+def test_light_messages_go_only_to_nodes_of_valkey():
+    bench = bench_of("valkey-8.0")
+    for node_id, flags in ((A, VALKEY), (B, 0)):
+        bench.hear(MessageType.PONG, node_id, link_id=bench.peer(node_id).link.link_id, flags=flags)
+    publish(bench.state, b"news", b"hello", sharded=False)
+    assert [len(data) for _, data in bench.ready().sends] == [33, 2273]
+
+
+def test_a_light_message_needs_a_known_link_and_leaves_the_offset():
+    bench, framer = bench_of("valkey-8.0"), Framer(reads_light=True)
+    [message] = [each for byte in LIGHT for each in framer.feed(bytes([byte]))]
+    node = bench.peer(A)
+    node.repl_offset = 5
+    for link_id in (node.link.link_id, bench.core.accept_link("127.0.0.1", "127.0.0.1")):
+        bench.core.receive(link_id, message)
+    assert bench.ready().deliveries == [Delivery(b"news", b"hello", False)]
+    assert node.repl_offset == 5
+
+
+@pytest.mark.parametrize("size", [0, 15, 16, 32, 2**31])
+def test_a_light_message_with_a_wrong_length_is_refused(size):
+    with pytest.raises(BusProtocolError):
+        list(Framer(reads_light=True).feed(LIGHT[:4] + size.to_bytes(4, "big") + LIGHT[8:]))
+
+
+def test_info_counts_failing_nodes():
+    bench = bench_of("valkey-9.0")
+    for node in (bench.peer(A, slots=[1]), bench.peer(B)):
+        node.flags |= wire.FAIL
+    assert {"cluster_nodes_fail:2", "cluster_voting_nodes_fail:1"} <= set(describe_info(bench.state).split())
+
+
+def test_how_long_a_forgotten_node_is_kept_out():
+    bench = bench_of("valkey-8.0", {"cluster-blacklist-ttl": 5})
+    admin.forget(bench.state, bench.peer(A).node_id)
+    assert bench.state.blacklist.remaining_s(bench.now_ms) == [(A, 5)]
+
+
+def test_how_long_a_manual_failover_pauses_writes():
+    bench = bench_of("valkey-8.1", {"cluster-manual-failover-timeout": 100})
+    bench.peer(A, primary=bench.core.my_id)
+    assert PauseWrites(200) in bench.hear(MessageType.MFSTART, A).events
+
+
+def test_of_how_many_nodes_a_ping_tells():
+    bench = bench_of("valkey-9.1", {"cluster-message-gossip-perc": 50})
+    for number in range(19):
+        bench.peer(f"{number:040}")
+    assert len(choose_gossip(bench.state)) == 10
+
+
+def test_debug_can_stop_reconnecting_and_random_pings():
+    bench = Bench(skips_reconnecting=True, skips_random_pings=True)
+    bench.state.drop_link(bench.peer(A).link)
+    bench.peer(B).pong_received_ms = bench.now_ms
+    ready = bench.advance(100)
+    assert (ready.connects, ready.sends) == ([], [])
