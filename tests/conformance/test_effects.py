@@ -1,0 +1,38 @@
+"""Newer data commands publish the same events, and send replicas the same commands, as the real servers."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from pyredis_cluster.version import has
+from pyredis_cluster.version import version as parse_version
+from tests.conformance.effects import recording
+from tests.conformance.transcript import load_group
+from tests.support.servers import our_program, real_program
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_server]
+
+GROUPS = ["newer/hash_fields", "newer/searches", "newer/strings"]
+VERSIONS = ["8.6", "valkey-9.1"]
+if os.environ.get("PYREDIS_TEST_VERSIONS") == "all":
+    VERSIONS += ["7.4", "8.0", "8.2", "valkey-8.0", "valkey-8.1", "valkey-9.0"]
+
+KNOWN = {"8.0": {b"HINCRBYFLOAT"}}
+"""Commands that differ on purpose: with Redis 8.0.2, the field loses its expiry time on replicas."""
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_events_and_replication_stream(version):
+    sections = [
+        each for group in GROUPS for each in load_group(group) if has(parse_version(version), each.since)
+    ]
+    different = {}
+    with recording(real_program(version)) as real, recording(our_program(version)) as ours:
+        for section in sections:
+            requests = [(b"FLUSHALL",), *(step.words for step in section.steps)]
+            for request, theirs, mine in zip(requests, real.run(requests), ours.run(requests), strict=True):
+                if (theirs.events, theirs.propagated) != (mine.events, mine.propagated):
+                    different[request] = {"real": theirs, "ours": mine}
+    assert {request[0] for request in different} == KNOWN.get(version, set()), different
