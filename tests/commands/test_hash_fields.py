@@ -103,7 +103,11 @@ def test_a_renamed_hash_still_expires(newest: Harness) -> None:
             [b"HPEXPIREAT h 4000000000000 FIELDS 2 a b"],
             ["hexpire"],
         ),
-        ("HEXPIREAT h 4000000000 XX FIELDS 2 a d", [b"HPEXPIREAT h 4000000000000 FIELDS 1 d"], ["hexpire"]),
+        (
+            "HEXPIREAT h 4000000000 XX FIELDS 2 a d",
+            [b"HPEXPIREAT h 4000000000000 XX FIELDS 1 d"],
+            ["hexpire"],
+        ),
         ("HPERSIST h FIELDS 2 a d", [b"HPERSIST h FIELDS 2 a d"], ["hpersist"]),
         ("HPERSIST h FIELDS 1 a", [], []),
         ("HEXPIRE h 0 FIELDS 2 a d", [b"HDEL h a", b"HDEL h d"], ["hdel"]),

@@ -41,7 +41,7 @@ WORDS = {
 }
 TEMPLATES = [
     "HSET {hash} {field} {value} {field} {value}",
-    # Never the same field twice, which can crash the real Redis 8.
+    # Never the same field twice, which can crash the real Redis 8.6.2.
     "HSETEX {hash} {|FNX|FXX|XX} {time} FIELDS 2 {a|b} {value} {c|d} {value}",
     "HGETEX {hash} {PERSIST|EX 3000|PXAT 5} FIELDS 2 {field} {field}",
     "HEXPIRE {hash} {0|1000|2000|3000} {|NX|XX|GT|LT} FIELDS 2 {field} {field}",

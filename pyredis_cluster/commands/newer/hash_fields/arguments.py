@@ -123,7 +123,7 @@ def parse_hgetex(call: Call, argv: list[bytes]) -> Request:
     at = 2
     if _FLAGS.get(argv[at].lower(), 0) & _OF_HGETEX:
         at = _take_option(call, request, at, "hgetex")
-    if at + 1 == len(argv) and argv[at].lower() == b"fields":
+    if at + 1 == len(argv):
         raise wrong_arity("hgetex")
     request.words = last_fields(argv, at)
     return request
