@@ -17,6 +17,7 @@ from pyredis_cluster.persistence.rdb.dump import accepted_versions, dump_payload
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 internal = Group("server", Category.KEYSPACE | Category.DANGEROUS)
 
@@ -128,12 +129,14 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     if ttl_ms < 0:
         raise _INVALID_TTL
     keyspace = call.keyspace
+    # Redis 8.4 leaves the checksum at 0 in slot migrations, so also in its replication stream and AOF.
+    is_unchecked = argv[3].endswith(bytes(8)) and has(call.server.version, "8.4.0")
     value = restore_payload(
         argv[3],
         keyspace.limits,
         versions=accepted_versions(call.server.config, is_replayed=call.session.obeys),
         now_ms=keyspace.drops_fields_before_ms,
-        check_crc=call.server.debug.checks_checksums,
+        check_crc=call.server.debug.checks_checksums and not is_unchecked,
         log=call.server.host.log.verbose,
     )
     old = db.discard_replaced(key) if options.may_replace else None

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cluster.migration.job import Job, Outcome, Phase
@@ -17,7 +18,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.cluster_node import ClusterNode
 
 _LIMIT_S = 600.0
-_NEWS_S = 30.0
+_NEWS_S = 2.0
+"""How long to wait for nodes to learn of the new owner. Those that are paused or cut off never do."""
 
 
 def _driver_of(node: ClusterNode) -> MigrationDriver:
@@ -67,13 +69,19 @@ class AtomicMigration(SlotMigration):
         return []
 
     async def finish(self, primaries: Iterable[ClusterNode] = ()) -> None:
-        """Hand the slots over, and wait until the source has deleted its keys.
+        """Hand the slots over, and wait until the source and `primaries` know the new owner.
 
-        The other nodes are told at the same time as the source. Raises CommandError if the migration fails.
+        Raises CommandError if the migration fails.
         """
         self._exporter.hold(self._job.name, False)
         await self._wait(lambda: self._job.phase is Phase.ENDED, "the slots have moved")
-        await until(lambda: not self._exporter.owns(self.slot), _NEWS_S, "the source knows the new owner")
+        views = [node.core.state for node in (self.source, *primaries) if node.is_up]
+        with suppress(TimeoutError):
+            await until(
+                lambda: all(view.slots[self.slot] is view.lookup(self._job.target) for view in views),
+                _NEWS_S,
+                "the primaries know the new owner",
+            )
 
     async def _wait(self, holds: Callable[[], bool], what: str) -> None:
         await until(lambda: holds() or any(each.stopped.is_set() for each in self._servers), _LIMIT_S, what)
@@ -82,3 +90,14 @@ class AtomicMigration(SlotMigration):
             cause = (migrations.message_of(job) or migrations.state_of(job)) if holds() else "a node is down"
             self._starter.cancel(job.name)  # or Redis would try again and again
             raise CommandError(f"ERR the slot migration has failed: {cause.strip()}")
+
+
+async def move_atomically(
+    owners: Mapping[int, ClusterNode], target: ClusterNode, primaries: Sequence[ClusterNode]
+) -> None:
+    """Move the slots in `owners` to `target`, with one migration for each owner. Raises CommandError."""
+    for source in dict.fromkeys(owners.values()):
+        if source is not target:
+            migration = AtomicMigration([slot for slot in owners if owners[slot] is source], source, target)
+            migration.open()
+            await migration.finish(primaries)

@@ -136,17 +136,27 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
         return self._handle(await self._thread.wait(work))
 
-    async def move_slots(self, slots: Iterable[int], to: AwaitableClusterNode) -> None:
+    async def move_slots(
+        self, slots: Iterable[int], to: AwaitableClusterNode, *, atomic: bool = False
+    ) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
 
         If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
         slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
         not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+
+        With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
+        ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        await self._thread.wait(self._cluster.move_slots(slots, self._node_of(to)))
+        await self._thread.wait(self._cluster.move_slots(slots, self._node_of(to), atomic=atomic))
 
     async def half_migrate(
-        self, slot: str | bytes | int, to: AwaitableClusterNode | None = None, *, moved: float = 0.5
+        self,
+        slot: str | bytes | int,
+        to: AwaitableClusterNode | None = None,
+        *,
+        moved: float = 0.5,
+        atomic: bool = False,
     ) -> AwaitableSlotMigration:
         """Begin to migrate a slot to another primary, and stop when a part of its keys has moved.
 
@@ -155,12 +165,17 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         Until `finish` is called on the result, the source answers ASK for keys that it no longer has, and
         TRYAGAIN for requests with several keys of which some have moved.
 
+        With `atomic` (see `move_slots`), the target gets a hidden copy of all keys, whatever `moved` is, and
+        the source serves the slot as usual until `finish`.
+
         Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
         keys cannot be moved.
         """
         target = self._node_of(to) if to is not None else None
-        migration = await self._thread.wait(self._cluster.half_migrate(slot, target, moved=moved))
+        migration = await self._thread.wait(
+            self._cluster.half_migrate(slot, target, moved=moved, atomic=atomic)
+        )
         return AwaitableSlotMigration(
             migration, self._thread, self._handle(migration.source), self._handle(migration.target)
         )

@@ -221,6 +221,7 @@ class Cluster(Hosted[ClusterNode]):
                 node.is_up
                 and view_of(node) == self._first_view
                 and not (node.core.state.migrating_to or node.core.state.importing_from)
+                and (node.server.slot_migrations is None or node.server.slot_migrations.is_unused)
                 for node in self.nodes
             )
         )
@@ -349,13 +350,21 @@ class Cluster(Hosted[ClusterNode]):
         self.nodes[self.nodes.index(node)] = successor
         return successor, closed
 
-    async def move_slots(self, slots: Iterable[int], to: ClusterNode) -> None:
+    async def move_slots(self, slots: Iterable[int], to: ClusterNode, *, atomic: bool = False) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
 
         If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
         slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
         not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+
+        With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
+        ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
+        if atomic:
+            from pyredis_cluster.testing.atomic_migration import move_atomically
+
+            await move_atomically({slot: self.node_for(slot) for slot in slots}, to, self.primaries)
+            return
         for slot in slots:
             source = await self._whole_owner(slot, to)
             if source is not to:
@@ -364,7 +373,12 @@ class Cluster(Hosted[ClusterNode]):
                 await migration.finish(self.primaries)
 
     async def half_migrate(
-        self, slot: str | bytes | int, to: ClusterNode | None = None, *, moved: float = 0.5
+        self,
+        slot: str | bytes | int,
+        to: ClusterNode | None = None,
+        *,
+        moved: float = 0.5,
+        atomic: bool = False,
     ) -> SlotMigration:
         """Begin to migrate a slot to another primary, and stop when a part of its keys has moved.
 
@@ -372,6 +386,9 @@ class Cluster(Hosted[ClusterNode]):
         Keys move in the order of their names to the primary `to`, by default to the next one in `primaries`.
         Until `finish` is called on the result, the source answers ASK for keys that it no longer has, and
         TRYAGAIN for requests with several keys of which some have moved.
+
+        With `atomic` (see `move_slots`), the target gets a hidden copy of all keys, whatever `moved` is, and
+        the source serves the slot as usual until `finish`.
 
         Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
@@ -383,7 +400,12 @@ class Cluster(Hosted[ClusterNode]):
             primaries = self.primaries
             to = primaries[(primaries.index(source) + 1) % len(primaries)]
         source = await self._whole_owner(number, to)
-        migration = SlotMigration(number, source, to)
+        if atomic:
+            from pyredis_cluster.testing.atomic_migration import AtomicMigration
+
+            migration: SlotMigration = AtomicMigration([number], source, to)
+        else:
+            migration = SlotMigration(number, source, to)
         migration.open()
         await migration.move_keys(moved)
         return migration

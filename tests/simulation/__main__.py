@@ -2,6 +2,7 @@
 
 python -m tests.simulation SEED [SEED]                 a cluster
 python -m tests.simulation --sentinels SEED [SEED]     a primary, replicas and sentinels
+python -m tests.simulation --migrations SEED [SEED]    atomic slot migrations
 """
 
 from __future__ import annotations
@@ -9,18 +10,18 @@ from __future__ import annotations
 import sys
 import time
 
-from tests.simulation import life, sentinels
+from tests.simulation import life, sentinels, slot_migration
 
 
 def main() -> int:
     """Run the seeds that the command line names. Returns the exit code: 1 if one of them failed."""
-    of_sentinels = sys.argv[1] == "--sentinels"
-    first, last = int(sys.argv[1 + of_sentinels]), int(sys.argv[-1])
+    live = {"--sentinels": sentinels.live, "--migrations": slot_migration.live}.get(sys.argv[1], life.live)
+    first, last = int(sys.argv[1 if live is life.live else 2]), int(sys.argv[-1])
     failed = 0
     for seed in range(first, last + 1):
         started_s = time.process_time()
         try:
-            outcome = sentinels.live(seed) if of_sentinels else life.live(seed)
+            outcome = live(seed)
         except AssertionError as error:
             failed += 1
             print(error if first == last else f"seed {seed} failed: {str(error).splitlines()[0]}")

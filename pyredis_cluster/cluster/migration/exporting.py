@@ -11,8 +11,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyredis_cluster.cluster.migration.job import GRANT_MS, Action, Facts, Job, Limits, Outcome, Phase
+from pyredis_cluster.cluster.migration.job import (
+    GRANT_MS,
+    Action,
+    Facts,
+    Job,
+    Limits,
+    Outcome,
+    Phase,
+    sync_request,
+)
 from pyredis_cluster.cluster.sending import broadcast_pong
+from pyredis_cluster.protocol.command_stream import Request
 
 
 class Export(Job):
@@ -26,11 +36,10 @@ class Export(Job):
         self.effects.append(Action.ANNOUNCE)
         self._send(b"ACK")
 
-    def snapshot_sent(self) -> None:
-        """Mark the end of the snapshot for the target."""
-        if self.phase is Phase.SNAPSHOTTING:
-            self._send(b"SNAPSHOT-EOF")
-            self._become(Phase.STREAMING)
+    def snapshot_sent(self) -> Request:
+        """Note the end of the snapshot. Returns the message that must be sent before any further change."""
+        self._become(Phase.STREAMING)
+        return sync_request(b"SNAPSHOT-EOF")
 
     def received(self, message: bytes, arguments: Sequence[bytes] = ()) -> None:
         match self.phase, message:

@@ -120,11 +120,17 @@ class Channel:
         for are_messages, requests in groupby(self._parser.feed(data)[0], _is_message):
             if are_messages:
                 for request in requests:
-                    job.received(request[2].upper(), request[3:])
+                    self._take_message(request[2].upper(), request[3:])
             elif job.phase in (Phase.RECEIVING, Phase.WAITING_FOR_PAUSE):
                 self._apply(list(requests))
             else:
                 job.abort(Outcome.UNEXPECTED)
+
+    def _take_message(self, message: bytes, arguments: list[bytes]) -> None:
+        if message == b"SNAPSHOT-EOF":
+            # Valkey sends no SELECT before changes in database 0, whichever database its snapshot ended in.
+            self._session.call.db = self._state.keyspace.databases[0]
+        self._job.received(message, arguments)
 
     def _take_reply(self, data: bytes) -> None:
         line, end, rest = (self._reply + data).partition(b"\r\n")
@@ -143,6 +149,8 @@ class Channel:
                 self._failed(request, _FOREIGN)
                 return
         self._session.apply(requests)
+        state.deliver_effects()
+        self.awaited_offset = state.replication.offset
         if state.maxmemory and not state.eviction.evict_to_limit():
             self._job.abort(Outcome.OUT_OF_MEMORY)
 

@@ -250,7 +250,7 @@ class MigrationDriver(SlotMigrations):
         if not job.effects:
             return
         self._update_pause()
-        # All changes so far must be sent before PAUSED, and counted before replicas are asked about them.
+        # All changes so far must be sent before PAUSED.
         self._state.deliver_effects()
         while job.effects:
             effect = job.effects.pop(0)
@@ -270,7 +270,6 @@ class MigrationDriver(SlotMigrations):
                 outflow = self._outflows[job] = Outflow(self._server, job, self._channels[job], self._wake)
                 outflow.start(self._state.function_libraries if self.migrations.sends_functions else ())
             case Action.CONFIRM_COPIES:
-                self._channels[job].awaited_offset = self._state.replication.offset
                 self._server.replicas.request_acknowledgements()
             case Action.TRIM if self._is_primary:
                 self._trim(job.slots)

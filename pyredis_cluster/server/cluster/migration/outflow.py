@@ -78,11 +78,12 @@ class Outflow:
 
     def _snapshot_ended(self, error: Exception | None) -> None:
         self._is_snapshotting = False
-        if error is None:
+        if error is None and self._job.outcome is None:
             # These changes go before SNAPSHOT-EOF, so that the target runs them before it asks for the pause.
             self._channel.write(bytes(self._held))
             self._held.clear()
-            self._job.snapshot_sent()
+            self._selected = None
+            self._channel.write(encode_requests([self._job.snapshot_sent()]))
         else:
             self._job.abort(Outcome.SNAPSHOT_FAILED)
         self._wake()

@@ -1,0 +1,40 @@
+"""`move_slots` and `half_migrate` with `atomic=True`."""
+
+import pytest
+
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.testing import Cluster
+
+products = pytest.mark.parametrize("product", [{"valkey_version": "9.0"}, {"redis_version": "8.4"}], ids=str)
+
+
+@products
+@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=pytest.mark.slow)])
+async def test_slots_of_several_owners_move(product, tls):
+    config = {"requirepass": "secret"}
+    async with Cluster(replicas_per_primary=0, config=config, tls=tls, **product) as cluster:
+        target = cluster.node_for("a")
+        for key in "bc":
+            cluster.node_for(key).run("SET", key, key * 2_000_000)
+        await cluster.move_slots(range(3000, 16384), target, atomic=True)
+        assert len(cluster.primaries) == 2  # a primary that has lost its last slot becomes a replica
+        async with target.client() as client:
+            assert [await client.strlen(key) for key in "bc"] == [2_000_000] * 2
+
+
+@products
+async def test_a_failure_is_raised_and_reset_forgets_it(product):
+    async with Cluster(primaries=2, replicas_per_primary=0, **product) as cluster:
+        migration = await cluster.half_migrate("b", atomic=True)
+        migration.target.run("FLUSHALL")
+        with pytest.raises(CommandError, match="the slot migration has failed"):
+            await migration.finish()
+        assert cluster.node_for("b") is migration.source
+        await cluster.reset()
+        assert migration.source.server.slot_migrations.status() == []
+
+
+async def test_older_versions_refuse():
+    async with Cluster(primaries=2, replicas_per_primary=0) as cluster:
+        with pytest.raises(ValueError, match=r"needs redis-version 8\.4"):
+            await cluster.half_migrate("b", atomic=True)
