@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.crash_report import report_crashes
 from pyredis_cluster.cli.pauses import ShortCollections
-from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION
+from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION, version_line
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
@@ -41,7 +41,7 @@ def run_redis_server(arguments: Sequence[str], program: str) -> int:
     """Run a server, or print the version or the help. Returns the exit code."""
     command_line = parse_command_line(arguments, program=program)
     if command_line.show_version:
-        print(VERSION)
+        print(version_line(command_line.emulated) if command_line.emulated else VERSION)
         return 0
     if command_line.show_help:
         print(HELP, file=sys.stderr)

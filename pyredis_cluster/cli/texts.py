@@ -4,12 +4,18 @@ from __future__ import annotations
 
 import sys
 
-from pyredis_cluster.version import REDIS_VERSION, __version__
+from pyredis_cluster.version import DEFAULT, RELEASES, Version, __version__, is_valkey
 
-VERSION = (
-    f"Redis server v={REDIS_VERSION} sha=00000000:0 malloc=libc bits={64 if sys.maxsize > 1 << 32 else 32} "
-    f"build=pyredis-cluster-{__version__}"
-)
+
+def version_line(of: Version) -> str:
+    """The output of `--version` for a server that emulates version `of`."""
+    return (
+        f"{'Valkey' if is_valkey(of) else 'Redis'} server v={RELEASES[of]} sha=00000000:0 malloc=libc "
+        f"bits={64 if sys.maxsize > 1 << 32 else 32} build=pyredis-cluster-{__version__}"
+    )
+
+
+VERSION = version_line(DEFAULT)
 
 HELP = """\
 Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]

@@ -93,7 +93,7 @@ def sentinel_commands(commands: Mapping[bytes, Command], of: Version = DEFAULT) 
         from pyredis_cluster.commands.sentinel_valkey import valkey_sentinel
 
         return table | valkey_sentinel(of)
-    if has(of, "8.0.0"):
+    if has(of, "7.4.0"):
         from pyredis_cluster.commands.newer.sentinel import with_redis_changes
 
         return table | with_redis_changes(sentinel.commands, of)

@@ -15,13 +15,16 @@ from dataclasses import dataclass
 from pyredis_cluster.config.directives import find
 from pyredis_cluster.config.kinds import YesNo
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
+from pyredis_cluster.version import RELEASES, Version, directive_for, name_of
+
+_SHOW_VERSION = ("-v", "--version")
 
 
 @dataclass(frozen=True, slots=True)
 class CommandLine:
     """The parsed command line of redis-server.
 
-    If `show_version`, `show_help`, `check_system` or `test_memory` is true, no other field is set.
+    If `show_version`, `show_help`, `check_system` or `test_memory` is true, no server is configured.
     """
 
     config_file: str | None = None
@@ -33,6 +36,17 @@ class CommandLine:
     show_help: bool = False
     check_system: bool = False
     test_memory: bool = False
+    emulated: Version | None = None
+    """With `show_version`, the version that `--redis-version` or `--valkey-version` beside it names."""
+
+
+def _version_in(arguments: Sequence[str]) -> Version | None:
+    """The version that the arguments select, if they are nothing but one such option and its value."""
+    for each in RELEASES:
+        directive, value = directive_for(name_of(each))
+        if list(arguments) == [f"--{directive}", value]:
+            return each
+    return None
 
 
 def parse_command_line(arguments: Sequence[str], *, program: str = "") -> CommandLine:
@@ -45,8 +59,10 @@ def parse_command_line(arguments: Sequence[str], *, program: str = "") -> Comman
     if not arguments:
         return CommandLine(sentinel=sentinel)
     first = arguments[0]
-    if first in ("-v", "--version"):
-        return CommandLine(show_version=True)
+    if first in _SHOW_VERSION:
+        return CommandLine(show_version=True, emulated=_version_in(arguments[1:]))
+    if arguments[-1] in _SHOW_VERSION and (emulated := _version_in(arguments[:-1])):
+        return CommandLine(show_version=True, emulated=emulated)
     if first in ("-h", "--help"):
         return CommandLine(show_help=True)
     if first == "--test-memory":

@@ -13,5 +13,5 @@ from pyredis_cluster.version import Version
 def with_redis_changes(commands: Mapping[bytes, Command], of: Version) -> dict[bytes, Command]:
     """SENTINEL in version `of`. The changes are not at module level, since other servers lack the command."""
     changes = Additions("sentinel")
-    changes.since("8.0.0", "SENTINEL CONFIG", wrap=reworded("]/ SET", "] / SET"))
+    changes.since("7.4.0", "SENTINEL CONFIG", wrap=reworded("]/ SET", "] / SET"))
     return with_additions(commands, [changes], of)

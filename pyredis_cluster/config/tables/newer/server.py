@@ -35,7 +35,7 @@ _POLICIES = Choice(
     *("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm"),
     *("allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"),
 )
-_DEPRECATED_LUA = "Give scripts `getfenv`, `setfenv` and `newproxy`."
+
 
 DIRECTIVES: Declarations = [
     number("lookahead", 16, "Requests that are parsed in advance.", low=1, acts=False, since="8.4.0"),
@@ -55,7 +55,14 @@ DIRECTIVES: Declarations = [
         "Show the memory of keys in INFO keysizes.",
         since="8.6.0",
     ),
-    yes_no("lua-enable-deprecated-api", False, _DEPRECATED_LUA, immutable=True, hidden=True, since="7.4.0"),
+    yes_no(
+        "lua-enable-deprecated-api",
+        False,
+        "Give scripts `getfenv`, `setfenv` and `newproxy`.",
+        immutable=True,
+        hidden=True,
+        since="7.4.0",
+    ),
     special(
         "tls-auth-clients-user",
         _CertificateField("CN", "off"),
