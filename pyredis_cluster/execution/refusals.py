@@ -17,8 +17,11 @@ class Refusals:
     allowed_subscribed: str
     """The first commands that the error lists if a client with subscriptions sends a forbidden command."""
     replica_touches_no_keys: CommandError
-    not_local_in_script: str = "Script attempted to access a non local key in a cluster node"
-    """The error if a script uses a key that this node does not serve. `%s` stands for the command's name."""
+    not_local_in_script: tuple[tuple[bytes, str], ...] = ()
+    """Special errors for keys that a script cannot use here, by the start of the error that clients get.
+
+    `%s` stands for the command's name.
+    """
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
     not_in_multi: str = "Command not allowed inside a transaction"
@@ -48,7 +51,15 @@ _FROM_7_0_TO_7_2 = Refusals(
 )
 _SINCE_7_4 = replace(
     _FROM_7_0_TO_7_2,
-    not_local_in_script="Command '%s' in script attempted to access keys that don't hash to the same slot",
+    not_local_in_script=(
+        (b"CROSSSLOT", "Command '%s' in script attempted to access keys that don't hash to the same slot"),
+        (b"CLUSTERDOWN Hash slot", "Script attempted to access a slot not served"),
+        (
+            b"TRYAGAIN",
+            "Unable to execute command '%s' in script because undeclared keys were accessed during rehashing "
+            "of the slot",
+        ),
+    ),
     needs_memory_to_queue=False,
 )
 _SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
@@ -60,7 +71,9 @@ _VALKEY_9_0 = replace(
     asks_for_login_first=True,
     redirects_blocked_clients=True,
 )
-_VALKEY_9_1 = replace(_VALKEY_9_0, sorts_plain_numbers_only=True, tracks_despite_overlap=False)
+_VALKEY_9_1 = replace(
+    _VALKEY_9_0, sorts_plain_numbers_only=True, tracks_despite_overlap=False, not_local_in_script=()
+)
 _BEFORE_7_0 = Refusals(
     former_unknown_command,
     "(P)SUBSCRIBE / (P)UNSUBSCRIBE",

@@ -36,6 +36,7 @@ _DOWN = CommandError("ERR Script attempted to execute a command while the cluste
 _DOWN_FOR_WRITES = CommandError(
     "ERR Script attempted to execute a write command while the cluster is down and readonly"
 )
+_NOT_LOCAL = CommandError("ERR Script attempted to access a non local key in a cluster node")
 _OTHER_SLOT = CommandError("ERR Script attempted to access keys that do not hash to the same slot")
 
 
@@ -305,10 +306,12 @@ class ScriptSession(Session):
     def _cluster_refusal(self, run: ScriptRun, entry: Entry, argv: Request) -> CommandError | None:
         redirected = gate.redirection(self, entry, argv)
         if redirected is not None:
+            for start, text in self.server.refusals.not_local_in_script:
+                if redirected.message.startswith(start):
+                    return CommandError("ERR " + text.replace("%s", entry.command.name))
             if redirected.code == b"CLUSTERDOWN":
                 return _DOWN_FOR_WRITES if b"only accepts read" in redirected.message else _DOWN
-            text = self.server.refusals.not_local_in_script
-            return CommandError("ERR " + text.replace("%s", entry.command.name))
+            return _NOT_LOCAL
         if run.code.allows_cross_slot:
             return None
         positions = gate.key_positions(entry, argv)

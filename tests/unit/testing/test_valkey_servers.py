@@ -119,3 +119,23 @@ async def test_changed_certificates_are_loaded(tmp_path):
         assert serials() == first
         create_certificates(str(tmp_path))
         await until(lambda: len(serials() - first) == 2, 5, "the new certificates are in use")
+
+
+@virtual_time
+async def test_a_cluster_node_restarts_with_keys_in_several_databases():
+    options = {"primaries": 1, "replicas_per_primary": 0, "config": {"cluster-databases": 2}}
+    async with Cluster(valkey_version="9.0", **options) as cluster:
+        [node] = cluster.nodes
+        node.run("SET", "k", "v")
+        node.run("MOVE", "k", "1")
+        node.run("SAVE")
+        node.kill()
+        await node.restart()
+        assert b"db1:keys=1" in node.run("INFO", "keyspace")
+
+
+@virtual_time
+async def test_a_script_is_told_that_another_node_has_its_key():
+    async with Cluster(valkey_version="8.1", primaries=2, replicas_per_primary=0) as cluster:
+        error = cluster.nodes[0].run("EVAL", "return server.pcall('get', 'a').err", "0")
+        assert error == b"ERR Script attempted to access a non local key in a cluster node"
