@@ -1,137 +1,133 @@
-"""Compares how long this package and a real cluster take to move slots: ``python -m benchmarks.reshard``.
+"""Times `redis-cli --cluster` with our nodes and with real ones: ``python -m benchmarks.reshard``.
 
-Three primaries have all slots and keys, and redis-cli moves slots to a fourth one. Runs of both kinds of
-cluster alternate, each with a new cluster.
+In each run, redis-cli creates a cluster of four primaries. It moves slots from three of them to the fourth,
+first empty ones and then others with keys. Finally it fixes slots that were left open or have no owner.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
+import itertools
 import shutil
-import statistics
 import subprocess
 import time
-from dataclasses import dataclass, field, replace
 
 import click
 
 from benchmarks.contenders import cpu_s
+from benchmarks.side_by_side import Times, baseline_option, medians, print_table, runs_option
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
-from tests.support.cluster_programs import id_of, join
-from tests.support.servers import OURS, Program, RunningServer, find_real_servers, our_program, start_server
+from tests.support.cluster_programs import id_of, is_well, until
+from tests.support.dataset import run_all
+from tests.support.servers import Program, RunningServer, start_server
 
-_OWNERS = 3
-_BATCH = 1000
+_NODES = 4
+_SLOTS_PER_NODE = SLOT_COUNT // _NODES
+_SLOTS = 4096
+_KEYS = 100_000
+_BROKEN_SLOTS = 200
 _TIMEOUT_S = 600.0
 
 
-@dataclass(frozen=True)
-class Scenario:
-    """How many slots to move, how many keys they have, and the options of the nodes."""
-
-    title: str
-    slots: int
-    keys: int
-    options: tuple[str, ...] = ()
-
-    def tenth(self) -> Scenario:
-        """The same scenario with a tenth of the slots and keys, for a quick test."""
-        return replace(self, title=f"a tenth of {self.title}", slots=self.slots // 10, keys=self.keys // 10)
+@functools.cache
+def _keys_in(slots: range, count: int) -> list[bytes]:
+    keys = (b"key:%09d" % number for number in itertools.count())
+    return list(itertools.islice((key for key in keys if key_slot(key) in slots), count))
 
 
-SCENARIOS = (
-    Scenario("1,000 empty slots", 1000, 0),
-    Scenario("4,096 slots with 100,000 keys", 4096, 100_000),
-    Scenario("the same with `appendonly yes`", 4096, 100_000, ("--appendonly", "yes")),
-)
+def _run(server: RunningServer, commands: list[str]) -> list[bytes]:
+    with server.connect(timeout_s=_TIMEOUT_S) as client:
+        return run_all(client, [command.encode().split() for command in commands])
 
 
-@dataclass
-class Times:
-    """For each run, the seconds until redis-cli had finished, and the CPU seconds of all nodes together."""
+class _Cluster:
+    """New nodes that redis-cli works on. Each method returns the times of one run of redis-cli."""
 
-    wall_s: list[float] = field(default_factory=list)
-    cpu_s: list[float] = field(default_factory=list)
+    def __init__(self, servers: list[RunningServer]) -> None:
+        self._servers = servers
+        self._addresses = [f"127.0.0.1:{server.port}" for server in servers]
+        *self._sources, self._target = servers
+        self._moved = 0
+        """How many slots each source has given away, at most. They are its first ones."""
+
+    def create(self) -> Times:
+        return self._redis_cli("create", *self._addresses)
+
+    def reshard(self, slots: int, keys: int) -> Times:
+        share = slots // len(self._sources)
+        for number, server in enumerate(self._sources):
+            first = number * _SLOTS_PER_NODE + self._moved
+            # redis-cli rounds the shares, so the last slots may stay.
+            moving = range(first, first + share - 4)
+            names = _keys_in(moving, (keys + number) // len(self._sources))
+            _run(server, [f"SET {name.decode()} value:{place}" for place, name in enumerate(names)])
+        self._moved += share + 1
+        words = f"--cluster-from all --cluster-to {id_of(self._target)} --cluster-slots {slots}".split()
+        times = self._redis_cli("reshard", self._addresses[0], *words)
+        counts = [int(_run(server, ["DBSIZE"])[0][1:]) for server in self._servers]
+        if counts != [0] * len(self._sources) + [keys]:
+            raise click.ClickException(f"{self._target.name}: {keys:,} keys became {counts}")
+        return times
+
+    def fix_open(self, count: int) -> Times:
+        source, target = self._sources[0], self._target
+        slots = range(_SLOTS_PER_NODE - count, _SLOTS_PER_NODE)
+        for server, mark in ((target, f"IMPORTING {id_of(source)}"), (source, f"MIGRATING {id_of(target)}")):
+            _run(server, [f"CLUSTER SETSLOT {slot} {mark}" for slot in slots])
+        return self._redis_cli("fix", self._addresses[0])
+
+    def fix_uncovered(self, count: int) -> Times:
+        for server in (self._target, *self._sources):
+            _run(server, [f"CLUSTER DELSLOTSRANGE {SLOT_COUNT - count} {SLOT_COUNT - 1}"])
+        return self._redis_cli("fix", self._addresses[0])
+
+    def _redis_cli(self, *words: str) -> Times:
+        before_s, started_s = self._cpu_s(), time.perf_counter()
+        done = subprocess.run(
+            ["redis-cli", "--cluster", *words, "--cluster-yes"],
+            input="yes\n",  # `fix` asks despite the option
+            capture_output=True,
+            text=True,
+            timeout=_TIMEOUT_S,
+            check=False,
+        )
+        times = time.perf_counter() - started_s, self._cpu_s() - before_s
+        if done.returncode:
+            raise click.ClickException(done.stdout[-1000:] + done.stderr)
+        until(lambda: is_well(self._servers))
+        return times
+
+    def _cpu_s(self) -> float:
+        return sum(cpu_s(server.pid) for server in self._servers)
 
 
-def _fill(owners: list[RunningServer], keys: int) -> None:
-    """Store a number of small keys (`keys`), each on the node that owns its slot."""
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(server.connect(timeout_s=60)) for server in owners]
-        batches: list[list[tuple[str, ...]]] = [[] for _ in owners]
-        for number in range(keys):
-            key = f"key:{number:09d}"
-            # The index of the node that owns the key's slot. The formula has to match how `join` divides the
-            # slots.
-            at = (key_slot(key.encode()) * _OWNERS + _OWNERS - 1) // SLOT_COUNT
-            batches[at].append(("SET", key, f"value:{number}"))
-            if len(batches[at]) == _BATCH:
-                clients[at].pipeline(batches[at])
-                batches[at].clear()
-        for client, batch in zip(clients, batches, strict=True):
-            if batch:
-                client.pipeline(batch)
-
-
-def _reshard(servers: list[RunningServer], slots: int) -> None:
-    words = ["redis-cli", "--cluster", "reshard", f"127.0.0.1:{servers[0].port}", "--cluster-from", "all"]
-    words += ["--cluster-to", id_of(servers[-1]), "--cluster-slots", str(slots), "--cluster-yes"]
-    done = subprocess.run(words, capture_output=True, text=True, timeout=_TIMEOUT_S, check=False)
-    if done.returncode:
-        raise click.ClickException(done.stdout[-1000:] + done.stderr)
-
-
-def _key_count(server: RunningServer) -> int:
-    with server.connect() as client:
-        return int(client.call("DBSIZE").strip()[1:])
-
-
-def _measure(program: Program, scenario: Scenario, times: Times) -> None:
-    with contextlib.ExitStack() as stack:
-        servers = [
-            stack.enter_context(start_server(program, *scenario.options, cluster=True))
-            for _ in range(_OWNERS + 1)
-        ]
-        for epoch, server in enumerate(servers, 1):
-            with server.connect() as client:
-                client.call("CLUSTER", "SET-CONFIG-EPOCH", epoch)
-        join(servers[:-1], servers[-1:])
-        # Keys are spread evenly over all slots. Write so many in total that the moved slots have
-        # `scenario.keys`.
-        total = scenario.keys * SLOT_COUNT // scenario.slots
-        _fill(servers[:-1], total)
-        before_s = sum(cpu_s(server.pid) for server in servers)
-        started_s = time.perf_counter()
-        _reshard(servers, scenario.slots)
-        times.wall_s.append(time.perf_counter() - started_s)
-        times.cpu_s.append(sum(cpu_s(server.pid) for server in servers) - before_s)
-        counts = [_key_count(server) for server in servers]
-        if sum(counts) != total or abs(counts[-1] - scenario.keys) > scenario.keys // 50:
-            raise click.ClickException(f"{program.name}: {total:,} keys became {counts}")
+def _measure(program: Program, divisor: int) -> dict[str, Times]:
+    slots, keys, broken = _SLOTS // divisor, _KEYS // divisor, _BROKEN_SLOTS // divisor
+    results: dict[str, Times] = {}
+    for appendonly, suffix in (("no", ""), ("yes", ", `appendonly yes`")):
+        with contextlib.ExitStack() as stack:
+            start = functools.partial(start_server, program, "--appendonly", appendonly, cluster=True)
+            cluster = _Cluster([stack.enter_context(start()) for _ in range(_NODES)])
+            results.setdefault("create", cluster.create())
+            results[f"reshard {slots:,} empty slots{suffix}"] = cluster.reshard(slots, 0)
+            results[f"reshard {slots:,} slots with {keys:,} keys{suffix}"] = cluster.reshard(slots, keys)
+            if appendonly == "no":
+                results[f"fix {broken} open slots"] = cluster.fix_open(broken)
+                results[f"fix {broken} slots without owner"] = cluster.fix_uncovered(broken)
+    return results
 
 
 @click.command()
-@click.option("--baseline", default="redis-7.0", show_default=True, help="The real server.")
-@click.option("--runs", default=3, show_default=True, type=click.IntRange(1), help="Medians count.")
+@baseline_option
+@runs_option
 @click.option("--quick", is_flag=True, help="One run, a tenth of the slots and keys.")
 def main(baseline: str, runs: int, quick: bool) -> None:
     """Compare resharding with a real cluster, and print the results as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None or shutil.which("redis-cli") is None:
-        raise click.ClickException(f"{baseline} or redis-cli is not on this machine")
-    programs = (real, our_program())
-    click.echo(f"|  | {baseline} s | ours s | ratio | {baseline} CPU s | ours CPU s |\n|---|{'---:|' * 5}")
-    for scenario in SCENARIOS:
-        one = scenario.tenth() if quick else scenario
-        times = {program.name: Times() for program in programs}
-        for run in range(1 if quick else runs):
-            # Reverse the order in every second run, in case it is an advantage to run later.
-            for program in programs if run % 2 == 0 else programs[::-1]:
-                _measure(program, one, times[program.name])
-        first, second = (statistics.median(times[name].wall_s) for name in (baseline, OURS))
-        cells = [one.title, f"{first:.2f}", f"{second:.2f}", f"{second / first:.1f}"]
-        cells += [f"{statistics.median(times[name].cpu_s):.2f}" for name in (baseline, OURS)]
-        click.echo(f"| {' | '.join(cells)} |")
+    if shutil.which("redis-cli") is None:
+        raise click.ClickException("redis-cli is not on this machine")
+    measure = functools.partial(_measure, divisor=10 if quick else 1)
+    print_table(baseline, medians(baseline, 1 if quick else runs, measure))
 
 
 if __name__ == "__main__":

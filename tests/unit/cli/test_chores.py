@@ -1,0 +1,115 @@
+"""Programs work on large tables in steps, and free clients without the garbage collector."""
+
+import asyncio
+import gc
+import weakref
+
+import pytest
+
+from pyredis_cluster.cli import pauses
+from pyredis_cluster.cli.chores import SlicedChores
+from pyredis_cluster.keyspace.chores import MANY_KEYS
+from pyredis_cluster.keyspace.types.string import String
+from tests.support.inloop import peer, serving, until
+from tests.support.wire import encode
+from tests.unit.cli.test_pauses import FakeCollector
+
+FAR_MS = 4_000_000_000_000
+
+
+def filled(server, expire_ms=FAR_MS):
+    """Give a server chores and many keys. Returns its database."""
+    keyspace = server.state.keyspace
+    keyspace.chores = SlicedChores(server, lambda: None)
+    db = keyspace.databases[0]
+    for number in range(MANY_KEYS):
+        db.add(b"%d" % number, String(b"old"))
+        db.set_expire(b"%d" % number, expire_ms)
+    return db
+
+
+async def test_flushed_keys_are_freed_later_and_new_ones_stay():
+    async with serving() as server:
+        db = filled(server)
+        db.scan(0, 1)
+        old = [db.values, db.expires, db.deadlines, db.scan_index().order]
+        assert db.clear_lazily() == MANY_KEYS
+        assert all(old)
+        db.add(b"1", String(b"new"))
+        await until(lambda: not any(old))
+        assert db.scan(0, 10) == (0, [b"1"])
+
+
+async def test_a_snapshot_keeps_keys_that_are_flushed_meanwhile(tmp_path):
+    async with serving(dir=str(tmp_path)) as server, peer(server) as client:
+        filled(server)
+        client.send(encode(["BGSAVE"]) + encode(["FLUSHDB", "ASYNC"]))
+        assert [await client.read(), await client.read()][1] == b"+OK\r\n"
+        await until(lambda: not server.background.is_active)
+        assert (tmp_path / "dump.rdb").read_bytes().count(b"\x03old") == MANY_KEYS
+
+
+async def test_the_heap_of_deadlines_is_rebuilt_while_keys_change():
+    async with serving() as server:
+        db = filled(server)
+        outdated = db.deadlines
+        for later_ms in range(MANY_KEYS + 100):
+            db.set_expire(b"1", FAR_MS + later_ms)
+        assert len(db.deadlines) < 100
+        db.discard(b"2")
+        await until(lambda: not outdated)
+        assert {(when_ms, key) for key, when_ms in db.expires.items()} <= set(db.deadlines)
+        assert len(db.deadlines) < MANY_KEYS + 100
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+async def test_an_expiry_cycle_goes_on_in_steps_unless_clients_are_paused(is_paused):
+    async with serving() as server:
+        server.pause_cron(True)
+        db = filled(server, expire_ms=1)
+        state = server.state
+        state.expiry.run(10**12, state.settle_alone)
+        left = len(db.values)
+        assert 0 < left < MANY_KEYS
+        state.keyspace.expiry_paused = is_paused
+        await until(lambda: state.expiry.time_cap_reached_count or not db.values)
+        assert len(db.values) == (left if is_paused else 0)
+
+
+async def test_a_scan_goes_on_after_the_first_random_pick():
+    async with serving() as server:
+        db = filled(server)
+        cursor, found = db.scan(0, 100)
+        db.discard(b"5")
+        db.scan_index()
+        assert sorted(found + db.scan(cursor, MANY_KEYS)[1]) == sorted(db.values)
+
+
+async def test_new_objects_are_collected_only_while_many_keys_change(monkeypatch):
+    collector = FakeCollector()
+    collector.isenabled = lambda: True
+    monkeypatch.setattr(pauses, "gc", collector)
+    async with serving(hz=500) as server:
+        pauses.ShortCollections(asyncio.get_running_loop(), [server]).attend(server)
+        server.state.keyspace.dirty += 5000
+        await until(lambda: server.cron.runs > 20)
+        assert collector.calls == ["collect"]
+
+
+@pytest.mark.parametrize(
+    "words", ["PING", "MULTI", "WATCH k", "SUBSCRIBE c", "BLPOP k 9", "CLIENT TRACKING ON"]
+)
+async def test_a_client_is_freed_without_the_garbage_collector(words):
+    async with serving(hz=500) as server:
+        if server.network.api != "epoll":
+            pytest.skip("the transports of the event loop are not ours")
+        gc.disable()
+        try:
+            async with peer(server) as client:
+                client.send(encode(words.split()))
+                await until(lambda: server.state.statistics.reads_processed)
+                connection = weakref.ref(next(iter(server.clients.connections)))
+            async with peer(server):  # periodic tasks remember clients until they look at others
+                await until(lambda: connection() is None)
+        finally:
+            gc.enable()
