@@ -98,7 +98,7 @@ def similar_name(name: str, others: Iterable[str] = ()) -> str:
     return "" if name.lower() in known else next(iter(get_close_matches(name.lower(), known, 1)), "")
 
 
-def is_sensitive(name: bytes) -> bool:
-    """Whether the value of `name` must be hidden in MONITOR, SLOWLOG and logs."""
-    directive = find(name)
+def is_sensitive(name: bytes, of: Version = DEFAULT) -> bool:
+    """Whether version `of` hides the value of `name` in MONITOR, SLOWLOG and logs."""
+    directive = names_of(of).get(name.decode("utf-8", "replace").lower()) or find(name)
     return directive is not None and directive.sensitive

@@ -7,16 +7,19 @@ before that, it is shown unchanged. This module does the same.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from pyredis_cluster.config.directives import is_sensitive
 from pyredis_cluster.protocol.numbers import integer_or_none
+from pyredis_cluster.version import DEFAULT, Version
 
 _REDACTED = b"(redacted)"
 
 
-def redacted(argv: list[bytes], name: bytes | None = None) -> list[bytes]:
+def redacted(argv: list[bytes], name: bytes | None = None, of: Version = DEFAULT) -> list[bytes]:
     """`argv`, or a copy without its secret arguments. `name` is the original name of a renamed command."""
-    find = _FINDERS.get(name or argv[0].lower())
+    name = name or argv[0].lower()
+    find = partial(_of_config, of=of) if name == b"config" else _FINDERS.get(name)
     if find is None:
         return argv
     secret = set(find(argv))
@@ -43,11 +46,11 @@ def _of_hello(argv: list[bytes]) -> Iterable[int]:
             return
 
 
-def _of_config(argv: list[bytes]) -> Iterable[int]:
+def _of_config(argv: list[bytes], of: Version) -> Iterable[int]:
     if len(argv) < 4 or len(argv) % 2 or argv[1].lower() != b"set":
         return
     for index in range(2, len(argv), 2):
-        if is_sensitive(argv[index].lower()):
+        if is_sensitive(argv[index], of):
             yield index + 1
 
 
@@ -70,6 +73,5 @@ _FINDERS: dict[bytes, Callable[[list[bytes]], Iterable[int]]] = {
     b"acl": _of_acl,
     b"auth": _of_auth,
     b"hello": _of_hello,
-    b"config": _of_config,
     b"migrate": _of_migrate,
 }

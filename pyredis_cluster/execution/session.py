@@ -411,6 +411,11 @@ class Session:
         self.set_gate(gate.GATE_REPLY, bool(self.skip_replies))
 
     @property
+    def client(self) -> Session:
+        """The session of the client for which the requests run. It differs for the commands of scripts."""
+        return self
+
+    @property
     def is_running(self) -> bool:
         """Whether `execute_checked` or `retry` is running a request of this session now."""
         return self._holds_pushes

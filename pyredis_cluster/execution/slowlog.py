@@ -51,11 +51,16 @@ class RequestLog:
         entry = server.table.find(argv)
         if entry is not None and entry.command.flags & _NEVER_LOGGED:
             return
+        if server.valkey is not None:
+            # Valkey uses up no ids while a log has no room, and names the client that runs a script.
+            if not self._max_entries:
+                return
+            session = session.client
         logged = SlowEntry(
             id=self._next_id,
             unix_s=server.unix_ns() // 1_000_000_000,
             elapsed_us=amount,
-            argv=shortened(redacted(argv, server.table.declared_name(argv[0]))),
+            argv=shortened(redacted(argv, server.table.declared_name(argv[0]), server.version)),
             address=self._script_address if session.is_script else session.address.encode(),
             name=session.name,
         )

@@ -146,6 +146,10 @@ class ScriptSession(Session):
             self.is_asking = caller.is_asking
             self.uses_tls = caller.uses_tls
 
+    @property
+    def client(self) -> Session:
+        return self if self.run is None else self.run.caller
+
     def may_run(self, argv: Request) -> bool | None:
         """Whether the caller's user may run a request; None if there is no such command or subcommand.
 

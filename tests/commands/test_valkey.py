@@ -49,9 +49,16 @@ def test_the_reply_to_a_blocked_client_is_logged(valkey):
 
 def test_the_log_of_large_requests_is_limited_and_hides_passwords(valkey):
     valkey.run("CONFIG SET commandlog-request-larger-than 0 commandlog-large-request-max-len 1")
-    valkey.run("CONFIG SET primaryauth secret")
+    valkey.run("CONFIG SET primaryauth secret tls-key-file-pass secret")
     [entry] = valkey.run("COMMANDLOG GET -1 large-request")
-    assert entry[3] == [b"CONFIG", b"SET", b"primaryauth", b"(redacted)"]
+    assert entry[3][2:] == [b"primaryauth", b"(redacted)", b"tls-key-file-pass", b"(redacted)"]
+
+
+def test_slow_commands_of_a_script_name_its_client(valkey):
+    valkey.run("CLIENT SETNAME me")
+    valkey.run("CONFIG SET commandlog-execution-slower-than 0")
+    valkey.run("EVAL", "server.call('ping')", "0")
+    assert valkey.run("COMMANDLOG GET 2 slow")[1][3::2] == [[b"ping"], b"me"]
 
 
 def test_errors_have_the_name_that_the_server_shows(valkey):

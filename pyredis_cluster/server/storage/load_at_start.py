@@ -96,7 +96,7 @@ def _explain(server: Server, error: Exception) -> None:
 
 
 def check_databases(server: Server) -> None:
-    """Raise StartError if a cluster node has keys in a database that it cannot use; the reason is in the log."""
+    """Raise StartError if a cluster node has keys outside its only database; the reason is in the log."""
     if server.config.has("cluster-databases"):
         return
     if any(len(database.values) for database in server.state.keyspace.databases[1:]):

@@ -49,6 +49,8 @@ _CHANGED: Declarations = [
     ),
     changed("replica-lazy-flush", _8_0, default=True),
     changed("repl-backlog-size", _8_0, default=10 << 20),
+    changed("tls-key-file-pass", _8_0, sensitive=True),
+    changed("tls-client-key-file-pass", _8_0, sensitive=True),
     changed("syslog-ident", _8_0, default="valkey"),
     changed("dbfilename", _8_0, kind=Text(_named_database_file)),
     changed("maxmemory-samples", _8_0, kind=Number(1, 64)),
