@@ -128,7 +128,7 @@ def commandstats(server: ServerState, facts: Facts) -> Fields:
 def errorstats(server: ServerState, facts: Facts) -> Fields:
     """The fields of section Errorstats: counts for each error code, sorted by code."""
     for code, count in sorted(server.statistics.errors.items()):
-        yield f"errorstat_{code.decode('utf-8', 'replace').translate(_UNSAFE)}", f"count={count}"
+        yield f"errorstat_{code.decode('utf-8', 'surrogateescape').translate(_UNSAFE)}", f"count={count}"
 
 
 def latencystats(server: ServerState, facts: Facts) -> Fields:

@@ -127,3 +127,9 @@ def test_commandstats_show_a_container_that_was_called_wrongly(harness: Harness)
     stats = info(harness, "commandstats")
     assert stats["cmdstat_client"] == "calls=0,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=0"
     assert stats["cmdstat_client|id"].startswith("calls=1,")
+
+
+def test_an_error_code_need_not_be_utf_8():
+    server = Harness()
+    server.run("EVAL", b"return redis.error_reply('\xffBAD oops')", "0")
+    assert b"errorstat_\xffBAD:count=1" in server.run("INFO errorstats")
