@@ -15,7 +15,7 @@ from pyredis_cluster.commands.geo_query import (
 )
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import DENYOOM, READONLY, WRITE, Handler
-from pyredis_cluster.execution.keyspec import ACCESS, OW, RO, UPDATE, KeyRange, KeyWord
+from pyredis_cluster.execution.keyspec import ACCESS, OW, RO, UPDATE, KeyFlag, KeyRange, KeyWord
 from pyredis_cluster.execution.personality import reworded
 from pyredis_cluster.keyspace.geohash import position_of
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
@@ -85,11 +85,12 @@ def _key_positions(argv: list[bytes]) -> list[int]:
     return positions
 
 
-def _store_keys(first: int) -> tuple[KeyRange, KeyWord, KeyWord]:
+def store_keys(first: int, flags: KeyFlag = OW | UPDATE) -> tuple[KeyRange, KeyWord, KeyWord]:
+    """The keys of a GEORADIUS whose options begin at index `first`. `flags` are those of the destination."""
     return (
         KeyRange(1, flags=RO | ACCESS),
-        KeyWord(first, flags=OW | UPDATE, word="STORE"),
-        KeyWord(first, flags=OW | UPDATE, word="STOREDIST"),
+        KeyWord(first, flags=flags, word="STORE"),
+        KeyWord(first, flags=flags, word="STOREDIST"),
     )
 
 
@@ -97,7 +98,7 @@ def _store_keys(first: int) -> tuple[KeyRange, KeyWord, KeyWord]:
     "GEORADIUS",
     arity=-6,
     flags=WRITE | DENYOOM,
-    keys=_store_keys(6),
+    keys=store_keys(6),
     get_keys=_key_positions,
     since="3.2.0",
     syntax=f"{_AROUND_POINT} {_STORE}",
@@ -143,7 +144,7 @@ def georadius_ro(call: Call, argv: list[bytes]) -> Reply:
     "GEORADIUSBYMEMBER",
     arity=-5,
     flags=WRITE | DENYOOM,
-    keys=_store_keys(5),
+    keys=store_keys(5),
     get_keys=_key_positions,
     since="3.2.0",
     syntax=f"{_AROUND_MEMBER} {_STORE}",

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from math import atan2, cos, sin, sqrt
 
 from pyredis_cluster.keyspace.geo_area import Area
-from pyredis_cluster.keyspace.geohash import RADIANS, distance_m, position_of
+from pyredis_cluster.keyspace.geohash import MAX_LATITUDE, RADIANS, STEPS, distance_m, position_of
 from pyredis_cluster.keyspace.types.sorted_set import Entry, SortedSet
 
 Point = tuple[float, float]
@@ -42,6 +42,13 @@ class Polygon(Area):
                 position = position_of(entry[0])
                 if self._contains(*position):
                     yield distance_m(self.longitude, self.latitude, *position), entry
+
+    def score_ranges(self) -> list[tuple[int, int]]:
+        """Ranges of scores (first, end) that contain the polygon, in Valkey's order."""
+        if abs(self.latitude) >= MAX_LATITUDE:
+            # The vertices surround a pole, where the grid has no cell for the centre. Valkey finds nothing.
+            return [(0, 1 << 2 * STEPS)]
+        return Area.score_ranges(self)
 
     def _contains(self, longitude: float, latitude: float) -> bool:
         """Whether a line from the point to the east crosses an odd number of edges."""

@@ -20,7 +20,7 @@ def redis():
 
 @pytest.fixture
 def valkey():
-    return Harness(valkey_version="9.1", lazyfree_lazy_expire="yes")
+    return Harness(valkey_version="9.1")
 
 
 @pytest.fixture(params=["redis", "valkey"])
@@ -69,6 +69,7 @@ def test_replicas_learn_of_fields_that_were_restored_too_late(either):
 
 
 def test_hashes_move_between_the_products(redis, valkey):
+    valkey.run("CONFIG SET rdb-version-check relaxed")
     redis.run("HSETEX h PXAT 4000000000000 FIELDS 1 a 1")
     for source, target, encoding in ((redis, valkey, b"hashtable"), (valkey, redis, b"listpackex")):
         assert target.run("RESTORE", "h", "0", source.run("DUMP h"), "REPLACE") == b"OK"
@@ -96,3 +97,8 @@ def test_a_bad_digest_with_get_has_one_reply(redis):
     client = redis.connect()
     client.send("SET k w IFDEQ short GET")
     assert list(map(str, client.read_all())) == ["ERR must be exactly 16 hexadecimal characters"]
+
+
+def test_a_polygon_whose_centre_is_near_a_pole(valkey):
+    valkey.run("GEOADD g 0 -82 inside 0 -70 outside")
+    assert valkey.run("GEOSEARCH g BYPOLYGON 4 -100 -80 100 -80 100 -84 -100 -84") == [b"inside"]

@@ -6,10 +6,11 @@ from functools import partial
 
 from pyredis_cluster.commands.geo import UNITS, point
 from pyredis_cluster.commands.geo_query import Query, Words, answer, check_storing, take_option
-from pyredis_cluster.commands.geo_search import NoMemberError
+from pyredis_cluster.commands.geo_search import NoMemberError, store_keys
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import Handler
+from pyredis_cluster.execution.keyspec import OW, UPDATE, VARIABLE_FLAGS
 from pyredis_cluster.execution.personality import reworded
 from pyredis_cluster.keyspace.geo_polygon import Polygon
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
@@ -115,3 +116,5 @@ geo.since(
     syntax=f"destination source {_SEARCH} [STOREDIST]",
     history=_POLYGON_ADDED,
 )
+geo.since("valkey-9.1.0", "GEORADIUS", keys=store_keys(6, OW | UPDATE | VARIABLE_FLAGS))
+geo.since("valkey-9.1.0", "GEORADIUSBYMEMBER", keys=store_keys(5, OW | UPDATE | VARIABLE_FLAGS))

@@ -8,7 +8,14 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from pyredis_cluster.execution.command import Command
-from pyredis_cluster.execution.keyspec import INCOMPLETE, NOT_KEY, VARIABLE_FLAGS, KeyFlag, KeyUnknown
+from pyredis_cluster.execution.keyspec import (
+    INCOMPLETE,
+    NOT_KEY,
+    VARIABLE_FLAGS,
+    KeyFlag,
+    KeySpec,
+    KeyUnknown,
+)
 
 
 class Channels(NamedTuple):
@@ -38,11 +45,9 @@ def key_accesses(command: Command, argv: list[bytes]) -> list[tuple[int, KeyFlag
 
     Empty if the arguments do not fit the key specifications.
     """
-    is_specified = not any(isinstance(spec, KeyUnknown) or INCOMPLETE in spec.flags for spec in command.keys)
-    if command.get_keys is not None and not is_specified:
-        # This is SORT, SORT_RO or MIGRATE, whose specifications do not say where all keys are. The first key
-        # gets the flags of the first specification. The others, such as the key after STORE in SORT, get
-        # those of the last one.
+    if command.get_keys is not None and any(map(_is_vague, command.keys)):
+        # The specifications do not say where all keys are, as in SORT and MIGRATE. The first key gets the
+        # flags of the first specification. The others, such as the key after STORE, get those of the last.
         return [
             (place, _flags(command, command.keys[-1 if at else 0].flags, argv))
             for at, place in enumerate(command.get_keys(argv))
@@ -59,6 +64,10 @@ def key_accesses(command: Command, argv: list[bytes]) -> list[tuple[int, KeyFlag
         flags = _flags(command, spec.flags, argv)
         places.extend((position, flags) for position in positions)
     return places
+
+
+def _is_vague(spec: KeySpec) -> bool:
+    return isinstance(spec, KeyUnknown) or bool(spec.flags & (INCOMPLETE | VARIABLE_FLAGS))
 
 
 def _flags(command: Command, flags: KeyFlag, argv: list[bytes]) -> KeyFlag:

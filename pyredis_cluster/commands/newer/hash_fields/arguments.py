@@ -17,7 +17,6 @@ from pyredis_cluster.protocol.errors import CommandError, invalid_expire_time, w
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 
 FIELDS_SYNTAX: Final = "FIELDS (numfields:integer field ...)"
-PAIRS_SYNTAX: Final = "FIELDS (numfields:integer field value [field value ...])"
 
 _LATEST_MS: Final = (1 << 46) - 1
 _MOST_FIELDS: Final = (1 << 31) - 1
@@ -153,18 +152,21 @@ def parse_in_any_order(command: str, call: Call, argv: list[bytes]) -> Request:
     at = 2
     while at < len(argv):
         word = argv[at].lower()
-        if _FLAGS.get(word, 0) & known:
+        if word in _FLAGS:
             at = _take_option(call, request, at, command)
             continue
         if word != b"fields":
-            raise _OF_OTHER_COMMAND if word in _FLAGS else _unknown(argv[at])
+            raise _unknown(argv[at])
         if request.words:
             raise _FIELDS_TWICE
         if at + 1 == len(argv):
             raise wrong_arity(command)
         place = _place_of_fields(argv, at, _BAD_COUNT_WITH_OPTIONS, width)
         request.words, at = argv[place], place.stop
-    # There are fields: the arity asks for more words than valid options can have.
+    if not request.words:
+        raise _FIELDS_MISSING
+    if request.options.flags & ~known:
+        raise _OF_OTHER_COMMAND
     return request
 
 
@@ -183,7 +185,7 @@ def _take_option(call: Call, request: Request, at: int, command: str) -> int:
     if flag & (FNX | FXX):
         if options.flags & (FNX | FXX):
             raise _TWO_FIELD_CONDITIONS
-    elif options.flags & (TIMES | KEEPTTL | PERSIST):
+    elif options.flags & (TIMES | KEEPTTL | PERSIST if flag & TIMES else TIMES | flag):
         last = "KEEPTTL" if command == "hsetex" else "PERSIST"
         raise CommandError(f"ERR Only one of EX, PX, EXAT, PXAT or {last} arguments can be specified")
     elif flag & TIMES:

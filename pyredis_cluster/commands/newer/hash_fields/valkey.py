@@ -12,7 +12,7 @@ from typing import Final
 from pyredis_cluster.commands.expire_options import EX, GETEX_OPTIONS, KEEPTTL, NX, SET_OPTIONS, TIMES, XX
 from pyredis_cluster.commands.expiry import parse_conditions
 from pyredis_cluster.commands.newer.hash_fields import expiry
-from pyredis_cluster.commands.newer.hash_fields.arguments import FIELDS_SYNTAX, PAIRS_SYNTAX, unix_ms
+from pyredis_cluster.commands.newer.hash_fields.arguments import FIELDS_SYNTAX, unix_ms
 from pyredis_cluster.commands.newer.hash_fields.changes import (
     DELETED,
     DONE,
@@ -41,7 +41,10 @@ hashes: Final = Additions("hash")
 
 _FIRST: Final = "valkey-9.0.0"
 _COMPLEXITY: Final = f"{expiry.COMPLEXITY}."
-_HSETEX_SYNTAX: Final = f"fields-condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] {PAIRS_SYNTAX}"
+# In COMMAND DOCS, `numfields` has the index of a key specification, although it is no key.
+_FIELDS: Final = "FIELDS (numfields:integer#0 field ...)"
+_PAIRS: Final = "FIELDS (numfields:integer#0 field value [field value ...])"
+_HSETEX_SYNTAX: Final = f"fields-condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] {_PAIRS}"
 _HSETEX_OPTIONS: Final = {
     b"fnx": (FNX, FXX),
     b"fxx": (FXX, FNX),
@@ -77,7 +80,7 @@ def httl(unit: int, call: Call, argv: list[bytes]) -> Reply:
     return shown_times(call.db.read(argv[1], Hash), fields, expiry.in_unit(call, unit, rounding_ms=500))
 
 
-@hashes.since(_FIRST, "HPERSIST", complexity=_COMPLEXITY)
+@hashes.since(_FIRST, "HPERSIST", syntax=f"key {_FIELDS}", complexity=_COMPLEXITY)
 def hpersist(call: Call, argv: list[bytes]) -> Reply:
     """HPERSIST, which counts a change for each field."""
     fields = _counted_words(argv, 2)
@@ -88,7 +91,10 @@ def hpersist(call: Call, argv: list[bytes]) -> Reply:
 
 
 @hashes.since(
-    "valkey-9.1.0", "HGETDEL", complexity="O(N) where N is the number of fields to be retrieved and deleted."
+    "valkey-9.1.0",
+    "HGETDEL",
+    syntax=f"key {_FIELDS}",
+    complexity="O(N) where N is the number of fields to be retrieved and deleted.",
 )
 def hgetdel(call: Call, argv: list[bytes]) -> Reply:
     """HGETDEL, which is propagated as it came."""
@@ -96,7 +102,13 @@ def hgetdel(call: Call, argv: list[bytes]) -> Reply:
     return take_fields(call, argv[1], call.db.write(argv[1], Hash), fields)
 
 
-@hashes.since(_FIRST, "HGETEX", keys=(KeyRange(1, flags=RW | ACCESS),), complexity=_COMPLEXITY)
+@hashes.since(
+    _FIRST,
+    "HGETEX",
+    keys=(KeyRange(1, flags=RW | ACCESS),),
+    syntax=f"key [{TIME_SYNTAX} | PERSIST] {_FIELDS}",
+    complexity=_COMPLEXITY,
+)
 def hgetex(call: Call, argv: list[bytes]) -> Reply:
     """HGETEX, which counts a hit or a miss."""
     options, fields = _parse(argv, GETEX_OPTIONS, width=1)
@@ -202,13 +214,13 @@ def _with_checked_keyword(handler: Handler) -> Handler:
 
 
 def _declare(unit: int, time: str, setter: str, getter: str) -> None:
-    # COMMAND DOCS gives the condition a version, except in HEXPIRE.
-    since = "" if unit == EX else f"@{_FIRST}"
-    syntax = f"key {time}:integer [NX | XX | GT | LT]{since} {FIELDS_SYNTAX}"
+    syntax = f"key {time}:integer [NX | XX | GT | LT]"
+    # Only HEXPIRE is documented as in Redis.
+    syntax += f" {FIELDS_SYNTAX}" if unit == EX else f"@{_FIRST} {_FIELDS}"
     hashes.since(_FIRST, setter, syntax=syntax, complexity=_COMPLEXITY)(
         partial(hexpire, setter.lower(), unit)
     )
-    hashes.since(_FIRST, getter, complexity=_COMPLEXITY)(partial(httl, unit))
+    hashes.since(_FIRST, getter, syntax=f"key {_FIELDS}", complexity=_COMPLEXITY)(partial(httl, unit))
     hashes.since("valkey-9.1.0", getter, wrap=_with_checked_keyword)
 
 

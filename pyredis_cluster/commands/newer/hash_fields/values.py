@@ -8,7 +8,6 @@ from typing import Final
 from pyredis_cluster.commands.expire_options import KEEPTTL
 from pyredis_cluster.commands.newer.hash_fields.arguments import (
     FIELDS_SYNTAX,
-    PAIRS_SYNTAX,
     Parser,
     last_fields,
     parse_hgetex,
@@ -126,7 +125,8 @@ def report_times(call: Call, key: bytes, fields: list[bytes], when_ms: int | Non
     flags=WRITE | DENYOOM | FAST,
     keys=KeyRange(1, flags=RW | UPDATE),
     since="8.0.0,valkey-9.0.0",
-    syntax=f"key condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] {PAIRS_SYNTAX}",
+    syntax=f"key condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] "
+    "FIELDS (numfields:integer field value [field value ...])",
     summary="Sets fields of a hash and their expiry time.",
     complexity="O(N) where N is the number of fields being set.",
 )
