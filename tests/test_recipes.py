@@ -27,6 +27,7 @@ DOCUMENTS = (
     "docs/vector-sets.md",
     "docs/seeds.md",
     "docs/sentinel.md",
+    "docs/valkey.md",
     "docs/versions.md",
 )
 # A code block can begin with a comment that names its file. Code blocks with tests do not need one.
