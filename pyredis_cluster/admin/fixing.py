@@ -13,7 +13,7 @@ from pyredis_cluster.admin.joining import wait_until_agreed, wait_until_up
 from pyredis_cluster.admin.live import LiveCluster
 from pyredis_cluster.admin.moving import MoveOptions
 from pyredis_cluster.admin.open_slots import FixPlan, plan_multiple_owners, plan_open_slot
-from pyredis_cluster.admin.steps import Step
+from pyredis_cluster.admin.steps import CloseSlot, Step
 
 _CLUSTER_DOWN = "CLUSTERDOWN"
 
@@ -61,6 +61,7 @@ class Fixer:
         holdings = self._cluster.holdings(slots)
         for slot in slots:
             try:
+                self._executor.run(self._close_on_replicas(slot))
                 self._execute(plan_open_slot(slot, holdings[slot]))
             except ReplyError as error:
                 if not error.text.startswith(_CLUSTER_DOWN):
@@ -73,6 +74,15 @@ class Fixer:
             except AdminError as error:
                 self._fail(error)
                 return
+
+    def _close_on_replicas(self, slot: int) -> list[Step]:
+        """The steps that remove marks which only replicas have, as after a SETSLOT that timed out in Valkey."""
+        marked = [node for node in self._cluster.nodes if slot in node.migrating or slot in node.importing]
+        followed = {node.primary_id for node in marked}
+        primaries = self._cluster.primaries
+        return [
+            CloseSlot(node, slot) for node in primaries if node.node_id in followed and node not in marked
+        ]
 
     def _finish_open_slots(self) -> None:
         holdings = self._cluster.holdings(self._postponed)

@@ -16,6 +16,7 @@ generic = Group("generic", Category.KEYSPACE)
 
 _CANNOT_COPY = CommandError("ERR not supported for this module key")
 _SAME_OBJECT = CommandError("ERR source and destination objects are the same")
+_COPY_IN_CLUSTER = CommandError("ERR Copying to another database is not allowed in cluster mode")
 _MOVE_IN_CLUSTER = CommandError("ERR MOVE is not allowed in cluster mode")
 _SUM_OVER_SHARDS = ("request_policy:multi_shard", "response_policy:agg_sum")
 _NO_TYPE = Status(b"none")
@@ -252,7 +253,7 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
     """COPY source destination [DB destination-db] [REPLACE]
 
     1 if the key was copied; 0 if the source does not exist, or if the destination exists and REPLACE is not
-    given. Raises an error if both are the same key, and if there is no such database.
+    given. Raises an error if both are the same key, and for a database that the server cannot use.
     """
     db = target = call.db
     may_replace = False
@@ -267,6 +268,12 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
         else:
             raise SYNTAX_ERROR
         index += 1
+    if (
+        target is not db
+        and call.server.cluster is not None
+        and not call.server.config.has("cluster-databases")
+    ):
+        raise _COPY_IN_CLUSTER
     source, destination = argv[1], argv[2]
     if target is db and source == destination:
         raise _SAME_OBJECT

@@ -237,9 +237,8 @@ class Config:
     @property
     def database_count(self) -> int:
         """The number of databases of the server."""
-        if not self.flag("cluster-enabled"):
-            return self.integer("databases")
-        return self.integer("cluster-databases") if self.has("cluster-databases") else 1
+        in_cluster = self.flag("cluster-enabled") and self.has("cluster-databases")
+        return self.integer("cluster-databases" if in_cluster else "databases")
 
     @property
     def product(self) -> str:

@@ -75,6 +75,7 @@ def test_life_of_a_mixed_cluster(name):
             (compare_slot_statistics, "8.2,valkey-8.0"),
             (scan_all_nodes, "valkey-9.1"),
             (share_marks_and_fix, "valkey-8.0"),
+            (fix_after_a_timeout, "valkey-8.0"),
             (reshard_both_ways, "7.2"),
             (fail_over_both_ways, "7.2"),
             (hand_over_at_shutdown, "valkey-9.0"),
@@ -232,6 +233,19 @@ def share_marks_and_fix(cluster):
         assert mark in text_of(replica, "CLUSTER NODES")
     for servers in (cluster.primaries, cluster.replicas):
         assert _answers(servers[0], TAGS[0]) == _answers(servers[1], TAGS[1])
+    administer(cluster, "fix")
+
+
+def fix_after_a_timeout(cluster):
+    """A SETSLOT that times out leaves its mark on the replica alone."""
+    for primary, replica in zip(cluster.primaries, cluster.replicas, strict=True):
+        replica.pause()
+        try:
+            reply = talk(primary, f"CLUSTER SETSLOT 16383 IMPORTING {id_of(cluster.servers[2])} TIMEOUT 1")
+        finally:
+            replica.resume()
+        assert reply.startswith("NOREPLICAS")
+        until(lambda replica=replica: "[16383-<-" in text_of(replica, "CLUSTER NODES"))
     administer(cluster, "fix")
 
 

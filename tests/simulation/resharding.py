@@ -202,7 +202,9 @@ class Administrator:
             state = core_of(host).state
             for slot in [*state.migrating_to, *state.importing_from]:
                 self._note(f"closes slot {slot} of {host.address}")
-                await self._do(host.address, "CLUSTER", "SETSLOT", slot, "STABLE")
+                # A replica of Valkey has marks, too. It takes SETSLOT only from its primary.
+                address = host.address if state.myself.primary is None else state.myself.primary.ip
+                await self._do(address, "CLUSTER", "SETSLOT", slot, "STABLE")
 
     async def _bring_keys_home(self) -> None:
         await self._close_slots()
