@@ -25,7 +25,8 @@ def handle_claims(state: ClusterState, sender: KnownNode, header: Header) -> Non
         return
     if sender.is_primary:
         take_over_claims(state, sender, header.config_epoch, header.slots)
-    _correct_stale_claims(state, sender, header)
+    if sender.slots != header.slots:
+        _correct_stale_claims(state, sender, header)
 
 
 def handle_update(state: ClusterState, update: SlotsUpdate) -> None:
@@ -71,7 +72,7 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
             state.newer.slots_taken(claimant, taken)
         state.out.update_state = True
     state.not_claimed.update(bitmap.bits(owned_bits & ~claimed_bits))
-    took_all = lost_by_us == claimed_bits.bit_count()
+    took_all = lost_by_us > 0 and lost_by_us == claimed_bits.bit_count()
     if state.settings.is_valkey and claimant.is_valkey:
         # Valkey tells a failover from a migration of all slots by the shard.
         took_all = claimant.shard_id == me.shard_id

@@ -75,6 +75,9 @@ class _Options:
     frequency: int | None = None
 
 
+_NO_OPTIONS = _Options()
+
+
 def _parse(argv: list[bytes]) -> _Options:
     options = _Options()
     index = 4
@@ -120,12 +123,12 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     key is created. Raises BUSYKEY if the key exists and REPLACE is not given, and errors for an invalid
     payload; nothing has changed then.
     """
-    options = _parse(argv)
+    options = _parse(argv) if len(argv) > 4 else _NO_OPTIONS
     key = argv[1]
     db = call.db
     if not options.may_replace and db.write_any(key) is not None:
         raise _BUSY_KEY
-    ttl_ms = integer(argv[2])
+    ttl_ms = 0 if argv[2] == b"0" else integer(argv[2])
     if ttl_ms < 0:
         raise _INVALID_TTL
     keyspace = call.keyspace
@@ -151,7 +154,8 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
         db.set_expire(key, when_ms)
         if not options.is_absolute and keyspace.propagate is not None:
             call.propagate(argv[0], key, b"%d" % when_ms, *argv[3:], b"ABSTTL")
-    _set_access(keyspace, value, options)
+    if options is not _NO_OPTIONS:
+        _set_access(keyspace, value, options)
     db.changed(key, NOTIFY_GENERIC, b"restore")
     db.notify_overwrite(key, old)
     return OK

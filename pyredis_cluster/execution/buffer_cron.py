@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _LEAST_CLIENTS = 5
+_CLIENTS_PER_STEP = 100
 _RECENT_S = 8
 
 
@@ -67,6 +68,19 @@ class BufferCron:
         if missing > 0:
             self._round = iter(list(sessions.values()))
             chosen += islice(self._round, missing)
+        chores = server.keyspace.chores
+        if chores is None or len(chosen) <= _CLIENTS_PER_STEP:
+            self._adapt(chosen, now_ms)
+        else:
+            chores.add(self._in_steps(chosen))
+
+    def _in_steps(self, chosen: list[Session]) -> Iterator[None]:
+        for start in range(0, len(chosen), _CLIENTS_PER_STEP):
+            self._adapt(chosen[start : start + _CLIENTS_PER_STEP], self._server.keyspace.now_ms)
+            yield
+
+    def _adapt(self, chosen: list[Session], now_ms: int) -> None:
+        server = self._server
         for session in chosen:
             if session.is_closing:
                 continue

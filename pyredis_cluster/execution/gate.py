@@ -461,6 +461,13 @@ def _redirection_in_slot(
     return server.cluster.redirection(session, entry.command.name, slot, keys, writes=writes, argv=argv)
 
 
+def is_imported(session: Session, entry: Entry, key: bytes) -> bool:
+    """Whether a command that needs no ASKING (RESTORE-ASKING) may write `key`, whose slot is not served."""
+    cluster = session.server.cluster
+    assert cluster is not None
+    return cluster.redirection(session, entry.command.name, key_slot(key), [key], writes=True) is None
+
+
 def key_positions(entry: Entry, argv: list[bytes]) -> list[int]:
     """The indices of the keys in a request with a valid number of arguments.
 

@@ -246,6 +246,8 @@ class Session:
                 entry, permits = entries.get(name), None
                 if entry is not None and count != (arity := entry.arity) and not 0 < -arity <= count:
                     entry = None
+                elif entry is None and not self.gate:
+                    entry, count = server.table.direct_subcommand(argv), 0
             if (
                 entry is None
                 or (
@@ -268,6 +270,7 @@ class Session:
                         if mode == ONE_KEY
                         else entry.key_slice is not None and served.serves_all(argv[entry.key_slice])
                     )
+                    and not (entry.is_asking and gate.is_imported(self, entry, argv[1]))
                 )
             ):
                 if last is not None:
@@ -346,7 +349,12 @@ class Session:
                 break
         if last is not None:
             self.last_entry = last
-            if served is not None and last.key_mode == ONE_KEY and argv[1] not in known_keys:
+            if (
+                served is not None
+                and last.key_mode == ONE_KEY
+                and argv[1] not in known_keys
+                and not last.is_asking
+            ):
                 served.remember(argv[1])
             server.account(self, last, self.running_argv, unix_ns() - started_ns, run)
         if propagation.batch:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pyredis_cluster.execution.command import FAST, PROTECTED, Command, Handler
+from pyredis_cluster.execution.command import ASKING, FAST, PROTECTED, Command, Handler
 from pyredis_cluster.execution.keyspec import KeyRange
 from pyredis_cluster.execution.latency_histogram import Counts, limit_size
 from pyredis_cluster.execution.latency_histogram import bucket_end_us as bucket_end_us
@@ -17,6 +17,8 @@ OTHER_KEYS = 2
 _KEY_SLICES = {KEYLESS: None, ONE_KEY: slice(1, 2, 1)}
 
 _MAX_SPELLINGS = 4096
+_DIRECT_SUBCOMMANDS = frozenset({"cluster|setslot", "cluster|getkeysinslot"})
+"""Resharding sends these for each slot. Unlike those of CLIENT, they do not depend on `gate.py`."""
 
 
 class Entry:
@@ -34,6 +36,7 @@ class Entry:
         "failed_calls",
         "handler",
         "histogram",
+        "is_asking",
         "is_brief",
         "key_mode",
         "key_slice",
@@ -48,6 +51,7 @@ class Entry:
         self.arity = command.arity
         self.handler: Handler = command.handler or _container_without_subcommand
         self.key_mode = _key_mode(command)
+        self.is_asking = self.key_mode == ONE_KEY and ASKING in command.flags
         self.key_slice = _key_slice(command) if self.key_mode == OTHER_KEYS else _KEY_SLICES[self.key_mode]
         # `Session.execute` reads the clock only once for consecutive calls of a brief command.
         self.is_brief = FAST in command.flags or command.docs.complexity == "O(1)"
@@ -181,6 +185,13 @@ class CommandTable:
         if len(self.fast) < _MAX_SPELLINGS and _is_direct(entry):
             self.fast[name] = entry
         return entry
+
+    def direct_subcommand(self, argv: list[bytes]) -> Entry | None:
+        """The entry of a valid request for one of the few subcommands that can run without `gate.py`."""
+        entry = self.find(argv)
+        if entry is None or entry.command.name not in _DIRECT_SUBCOMMANDS:
+            return None
+        return entry if len(argv) == entry.arity or 0 < -entry.arity <= len(argv) else None
 
     def find_declared(self, argv: list[bytes]) -> Entry | None:
         """The entry of the command that `argv` names, even by the original name of a renamed or disabled one.

@@ -16,6 +16,7 @@ Source: createDumpPayload and verifyDumpPayload of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
+from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
@@ -44,7 +45,8 @@ _VERSION_OF_TYPE = {
 }
 _VERSION_BYTES = 2
 FUNCTIONS_VERSION: Final = 10
-_FOOTER_BYTES = _VERSION_BYTES + opcodes.CHECKSUM_BYTES
+_FOOTER = Struct("<HQ")
+_FOOTER_BYTES = _FOOTER.size
 
 _OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
 _OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
@@ -92,8 +94,8 @@ def _checked_version(payload: bytes, versions: Container[int], *, check_crc: boo
     """
     if len(payload) < _FOOTER_BYTES:
         raise _WRONG_FOOTER
-    version = int.from_bytes(payload[-_FOOTER_BYTES : -opcodes.CHECKSUM_BYTES], "little")
-    checksum = int.from_bytes(payload[-opcodes.CHECKSUM_BYTES :], "little")
+    version: int
+    version, checksum = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)
     if version not in versions:
         raise _WRONG_FOOTER
     if check_crc and crc64(memoryview(payload)[: -opcodes.CHECKSUM_BYTES]) != checksum:

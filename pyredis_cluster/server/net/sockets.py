@@ -9,6 +9,13 @@ import socket
 import sys
 
 
+class _Listener(socket.socket):
+    """A socket whose `accept` is faster, because it does not convert family and type to enums each time."""
+
+    family = socket.SocketType.family  # type: ignore[assignment]
+    type = socket.SocketType.type  # type: ignore[assignment]
+
+
 def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
     """Listen on one address of `bind`: a host name, an IPv4 or IPv6 address, `*` or `::*`.
 
@@ -21,7 +28,7 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
         found = socket.getaddrinfo(host, port, family, socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
     except socket.gaierror as error:
         raise OSError(error.errno, error.strerror) from None
-    listener = socket.socket(family, socket.SOCK_STREAM)
+    listener = _Listener(family, socket.SOCK_STREAM)
     try:
         if family == socket.AF_INET6:
             listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
