@@ -60,7 +60,7 @@ def test_memory_is_counted_and_freed(server):
 def test_a_snapshot_builds_the_graph_in_steps_and_ignores_later_changes(server):
     fill(server.run, "k", 1000, 16, "M", "4")
     keyspace = server.state.keyspace
-    snapshot = RdbSnapshot(keyspace, RdbOptions())
+    snapshot = RdbSnapshot(keyspace, RdbOptions(compress=False, checksum=False))
     pieces = [snapshot.next_piece(1 << 20) for _ in range(10)]
     assert pieces[-1] == b""
     server.run("VREM", "k", "e999")

@@ -130,8 +130,10 @@ class _Lexer:
         if found := self._take(_PARENTHESIS):
             return _Parenthesis(found[0])
         if found := self._take(_WORD):
-            if found[0] != b"null" or not self._has_null:
+            if found[0] != b"null":
                 raise FilterSyntaxError(self._at)
+            if not self._has_null:
+                raise FilterSyntaxError
             return _Constant(None)
         return _Constant(self._array() if self._skip(b"[") else self._scalar())
 
