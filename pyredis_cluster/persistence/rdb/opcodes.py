@@ -14,11 +14,11 @@ from typing import Final
 RDB_VERSION: Final = 11
 """The version of Redis 7.2."""
 REDIS_7_4_VERSION: Final = 12
-"""The version of Redis 7.4. It is written only if a hash has fields that expire on this server."""
+"""The version of Redis 7.4. That and later versions write it for hashes with fields that expire."""
 REDIS_8_6_VERSION: Final = 13
 """The version of Redis 8.6."""
 VALKEY_VERSION: Final = 80
-"""The version of Valkey 9. It is written only if a hash has fields that expire on other servers."""
+"""The version of Valkey 9. Written for hashes with fields that expire, except as Redis 7.4 or later."""
 
 MAGIC_REDIS: Final = b"REDIS"
 MAGIC_VALKEY: Final = b"VALKEY"
