@@ -72,6 +72,9 @@ class Export(Job):
         if state.now_ms >= self._pause_end_ms:
             self.end(Outcome.PAUSE_TIMEOUT)
             return
+        if state.manual_failover is not None:  # a replica is about to claim the slots, too
+            self.end(Outcome.OWNER_CHANGED)
+            return
         self._pause_end_ms = max(self._pause_end_ms, state.now_ms + GRANT_MS)
         state.granted[self.target] = state.granted.get(self.target, 0) | self.bits
         # The bus may be slower than this connection, so name the epoch that the target has to exceed. Valkey

@@ -136,6 +136,8 @@ class Job:
         self.detail = ""
         """The error text that belongs to the outcome, if there is one."""
         self.created_ms = self.updated_ms = self.heard_ms = self._ack_sent_ms = state.now_ms
+        self.is_announced = False
+        """Whether the replication stream contains the start of the job. The server sets this."""
         self.paused_ms: int | None = None
         self.unsent_bytes = 0
         """The size of the output for the other node. The server keeps it up to date."""
@@ -228,8 +230,7 @@ class Job:
         if self.outcome is not None:
             return
         self.outcome, self.detail = outcome, detail
-        self.effects = [each for each in self.effects if each not in (Action.CONNECT, Action.SEND_KEYS)]
-        self.effects.append(Action.DISCONNECT)
+        self.effects = [Action.DISCONNECT]
         self._wind_up()
 
     def _wind_up(self) -> None:
@@ -239,7 +240,8 @@ class Job:
     def close(self) -> None:
         """Finish a job that has its outcome."""
         self._become(Phase.ENDED)
-        self.effects.append(Action.ANNOUNCE)
+        if self.is_announced:
+            self.effects.append(Action.ANNOUNCE)
 
     def _become(self, phase: Phase) -> None:
         if phase is not Phase.ENDED:
@@ -262,6 +264,7 @@ class Tracked(Job):
 
     def begin(self) -> None:
         self.phase = self.last_phase = Phase.TRACKING
+        self.is_announced = True
 
     def review(self) -> None:
         """Do nothing: the primary decides how the job ends."""

@@ -61,9 +61,14 @@ class Migrations(ABC):
         """Whether something can happen by the mere passing of time."""
         return any(job.phase is not Phase.TRACKING for job in self.jobs)
 
+    @property
+    def announced(self) -> list[Job]:
+        """The unfinished jobs of which replicas know. Only these can have keys at the target."""
+        return [job for job in self.unfinished if job.is_announced]
+
     def hidden_slots(self) -> frozenset[int]:
         """The slots that this node or its primary is importing."""
-        return frozenset().union(*(job.slots for job in self.unfinished if job.is_import))
+        return frozenset().union(*(job.slots for job in self.announced if job.is_import))
 
     def has_turn(self, job: Job) -> bool:
         """Whether the import `job` may ask its source to pause.
@@ -85,7 +90,8 @@ class Migrations(ABC):
                 # A replica must not delete keys. The new primary does that, and then reports the end.
                 job.end(Outcome.DEMOTED)
                 job.close()
-                self._track(job.name, job.ranges, job.source, job.target, is_import=job.is_import)
+                if job.is_announced:
+                    self._track(job.name, job.ranges, job.source, job.target, is_import=job.is_import)
 
     def end_tracked(self, outcome: Outcome, detail: str = "") -> None:
         """End all jobs that this node only knows from its primary or from loaded data."""

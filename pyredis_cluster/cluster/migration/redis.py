@@ -170,15 +170,15 @@ class RedisMigrations(Migrations):
 
     def start(self, words: Sequence[bytes]) -> list[str]:
         ranges = parse_ranges(words)
-        source = self._owner_of(ranges)
-        if source == self._state.myself.node_id:
-            raise CommandError("ERR this node is already the owner of the slot range")
         task = self._current
         if task is not None and task.job.is_import:
             importing = set(slots_in(task.job.ranges))
             for first, last in ranges:
                 if not importing.isdisjoint(range(first, last + 1)):
                     raise CommandError(f"ERR overlapping import exists for slot range: {first}-{last}")
+        source = self._owner_of(ranges)
+        if source == self._state.myself.node_id:
+            raise CommandError("ERR this node is already the owner of the slot range")
         self._make_room("new import requested", "ERR another ASM task is already in progress")
         job = self._attempt(self._state.random_id(), ranges, source)
         self._tasks.insert(0, _Task(job, job.created_ms))
@@ -212,7 +212,7 @@ class RedisMigrations(Migrations):
 
     def check_setslot(self, slot: int | None) -> None:
         task = self._current
-        if task is not None and slot in slots_in(task.job.ranges):
+        if task is not None and slot is not None and slot in slots_in(task.job.ranges):
             raise CommandError(
                 f"ERR Slot {slot} is currently in an active atomic slot migration. CLUSTER SETSLOT cannot be "
                 "used at this time. To perform a legacy slot migration instead, first cancel the ongoing "
@@ -315,7 +315,7 @@ class RedisMigrations(Migrations):
         return [b"TRIMSLOTS", b"RANGES", b"%d" % len(ranges), *range_words(ranges)]
 
     def noted_in(self, options: RdbOptions) -> RdbOptions:
-        notes = [(b"cluster-asm-task", self._note(job)) for job in self.unfinished[-1:]]
+        notes = [(b"cluster-asm-task", self._note(job)) for job in self.announced[-1:]]
         return replace(options, notes=[*options.notes, *notes])
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:

@@ -203,7 +203,7 @@ class ValkeyMigrations(Migrations):
 
     def state_of(self, job: Job) -> str:
         if job.phase is not Phase.ENDED:
-            return job.phase.value
+            return str(job.phase.value)
         if job.outcome is Outcome.SUCCESS:
             return "success"
         return "cancelled" if job.outcome is Outcome.CANCELLED else "failed"
@@ -234,7 +234,7 @@ class ValkeyMigrations(Migrations):
         self._check_node()
         source, name, ranges = self._parse_establish(words, is_checked=True)
         job = Import(self._state, name, ranges, source, self._state.myself.node_id)
-        if not job.slots.isdisjoint(self.hidden_slots()):
+        if any(other.is_import and other.bits & job.bits for other in self.unfinished):
             raise CommandError("ERR Slot is already being imported on the target by a different migration")
         if not job.is_owner(source):
             raise CommandError("ERR Target node does not agree about current slot ownership")
@@ -296,7 +296,7 @@ class ValkeyMigrations(Migrations):
         return None
 
     def noted_in(self, options: RdbOptions) -> RdbOptions:
-        imports = [SlotImport(encoded(job.name), job.ranges) for job in self.unfinished if job.is_import]
+        imports = [SlotImport(encoded(job.name), job.ranges) for job in self.announced if job.is_import]
         return replace(options, slot_imports=imports)
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:

@@ -14,14 +14,14 @@ REDIS = {"redis_version": "8.6"}
 
 
 class Shards:
-    """Two primaries, and perhaps a replica of each. A migration waits before its pause until `finish`."""
+    """A source, a target, and perhaps a replica of each. `begin` stops a migration before its pause."""
 
-    def __init__(self, world, replicas, directives):
+    def __init__(self, world, primaries, replicas, directives):
         self.world = world
         self.is_valkey = "valkey_version" in directives
         self.cluster = SimulatedCluster(
             world,
-            primaries=2,
+            primaries=primaries,
             replicas=replicas,
             node_timeout_ms=15_000,
             enable_debug_command="yes",
@@ -65,14 +65,14 @@ def stored(host):
     return host.server.state.keyspace.key_count()
 
 
-def scenario(*products, replicas=0):
+def scenario(*products, primaries=2, replicas=0):
     """Turn a coroutine that takes `Shards` into a test. The source has the key `b`."""
 
     def decorate(function):
         @pytest.mark.parametrize("product", products or (VALKEY, REDIS), ids=lambda each: next(iter(each)))
         def test(product):
             async def run(world, random):
-                shards = Shards(world, replicas, product)
+                shards = Shards(world, primaries, replicas, product)
                 await shards.cluster.form(by_meeting=False)
                 await asyncio.sleep(1.1)
                 assert await shards.call(shards.source, "SET b 1") == b"OK"
@@ -320,3 +320,29 @@ async def test_only_the_latest_migrations_are_listed(s):
         await s.finish()
     field = b"slot_ranges" if s.is_valkey else b"slots"
     assert [job[field] for job in await s.jobs(s.target)] == [b"2-2", b"1-1"]
+
+
+@scenario(primaries=3)
+async def test_a_claim_that_died_with_the_target_does_not_undo_later_writes(s):
+    s.target.server.slot_migrations.prevents_takeover = True
+    await s.begin()
+    await s.finish()
+    s.target.server.cluster.bus.send = lambda link_id, data: None
+    s.target.server.slot_migrations.prevents_takeover = False
+    await s.world.until(lambda: s.target.server.slot_migrations.owns(SLOT), 1)
+    s.target.kill()
+    await asyncio.sleep(10)
+    assert await s.call(s.source, "INCR b") == 2
+    await s.target.start()
+    await s.world.until(s.cluster.is_well, 10)
+    assert (await s.call(s.source, "GET b"), stored(s.target)) == (b"2", 0)
+
+
+@scenario(replicas=1)
+async def test_a_target_that_is_demoted_during_the_handshake_hides_nothing(s):
+    await s.call(s.target, "CLIENT PAUSE 500 WRITE")
+    await s.begin()
+    await s.call(s.replica, "CLUSTER FAILOVER")
+    await asyncio.sleep(1)
+    assert core_of(s.target).is_replica
+    assert not s.target.server.slot_migrations.migrations.jobs

@@ -36,8 +36,8 @@ SLOTMIGRATION PREVENT-FAILOVER <0|1>
     arity=-4,
     flags=FLAGS,
     since=VALKEY,
-    syntax="migration-group=(slotsrange-token=SLOTSRANGE range=(start-slot end-slot) ... node-token=NODE "
-    "node-id) ...",
+    syntax="migration-group=((slotsrange-token=SLOTSRANGE) range=(start-slot end-slot) ... "
+    "(node-token=NODE) node-id) ...",
     summary="Moves slots of this node with their keys to other primaries.",
     complexity="O(N) where N is the total number of the slots between all start slot and end slot arguments.",
 )

@@ -34,6 +34,10 @@ def is_for_slots(state: ServerState, request: Request, slots: frozenset[int]) ->
     return bool(positions) and all(key_slot(request[position]) in slots for position in positions)
 
 
+def _is_preparation(request: Request) -> bool:
+    return request[0].upper() == b"SELECT" or request[:2] == [b"FUNCTION", b"LOAD"]
+
+
 def _is_message(request: Request) -> bool:
     return request[0].upper() == b"CLUSTER" and len(request) > 2 and request[1].upper() == b"SYNCSLOTS"
 
@@ -145,7 +149,7 @@ class Channel:
     def _apply(self, requests: list[Request]) -> None:
         state, slots = self._state, self._job.slots
         for request in requests:
-            if not is_for_slots(state, request, slots) and request[0].upper() not in (b"SELECT", b"FUNCTION"):
+            if not is_for_slots(state, request, slots) and not _is_preparation(request):
                 self._failed(request, _FOREIGN)
                 return
         self._session.apply(requests)

@@ -127,9 +127,6 @@ class MigrationDriver(SlotMigrations):
         link.adopt(session)
         link.write(replies + OK.wire)
         job.begin()
-        if not self._state.pauses.is_active:
-            # Announce the job now. A snapshot that began first would tell a replica of it a second time.
-            self._carry_out(job)
         return NO_REPLY
 
     def check_setslot(self, slot: int | None) -> None:
@@ -305,6 +302,7 @@ class MigrationDriver(SlotMigrations):
         hide_slots(self._state.keyspace, self.migrations.hidden_slots())
 
     def _announce(self, job: Job) -> None:
+        job.is_announced = True
         self._hide()
         request, propagation = self.migrations.announcement(job), self._state.propagation
         if request is not None and self._is_primary and propagation.sinks:
