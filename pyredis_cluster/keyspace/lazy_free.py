@@ -1,6 +1,6 @@
 """The `lazyfree-lazy-…` directives, with which Redis frees deleted values in a background thread.
 
-This server frees nothing in the background, but shows the same effects: INFO counts large values that were
+This server frees single values at once, but shows the same effects: INFO counts large values that were
 freed this way (`lazyfreed_objects`), and replicas and the AOF get UNLINK instead of DEL.
 
 Source: lazyfreeGetFreeEffort, freeObjAsync and propagateDeletion of Redis 7.2.

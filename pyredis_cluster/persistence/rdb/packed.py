@@ -26,6 +26,7 @@ from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS
 _LISTPACK_HEADER = Struct("<IH")
 _ZIPLIST_HEADER = Struct("<IIH")
 _INTSET_HEADER = Struct("<II")
+_unpack_int64 = Struct("<q").unpack_from
 _END = 0xFF
 _COUNT_UNKNOWN = 0xFFFF
 """The number of elements in both headers if it does not fit into two bytes."""
@@ -50,7 +51,6 @@ def listpack_elements(data: bytes) -> list[bytes]:
     append = elements.append
     small = SMALL_INTEGERS
     widths = _LISTPACK_INTEGER_BYTES
-    from_bytes = int.from_bytes
     position = 6
     while position < end:
         head = data[position]
@@ -75,11 +75,12 @@ def listpack_elements(data: bytes) -> list[bytes]:
             append(b"%d" % (number - 8192 if number & 0x1000 else number))
             position += 3
         elif head in widths:
-            start = position + 1
-            position = start + widths[head]
-            if position >= end or data[position] != widths[head] + 1:
+            width = widths[head]
+            position += 1 + width
+            if position >= end or data[position] != width + 1:
                 raise ValueError("wrong length behind an element")
-            append(b"%d" % from_bytes(data[start:position], "little", signed=True))
+            # Read the eight bytes that end with the number, and shift out those before it.
+            append(b"%d" % (_unpack_int64(data, position - 8)[0] >> 64 - 8 * width))
             position += 1
         else:
             element, position = _listpack_string(data, position, end, head)
@@ -97,6 +98,8 @@ def _listpack_string(data: bytes, position: int, end: int, head: int) -> tuple[b
     if head < 0xF0:
         start = position + 2
         stop = start + ((head & 0x0F) << 8 | data[position + 1])
+        if stop < end and data[stop] == stop - position < 128:  # the length behind it has one digit
+            return data[start:stop], stop + 1
     elif head == _LISTPACK_LONG_STRING:
         start = position + 5
         stop = start + int.from_bytes(data[position + 1 : start], "little")
@@ -196,7 +199,8 @@ def intset_members(data: bytes) -> list[bytes]:
     members: tuple[int, ...] = unpack_from(f"<{count}{form}", data, _INTSET_HEADER.size)
     if not all(map(lt, members, members[1:])):
         raise ValueError("not ascending")
-    return (b"%d " * count % members).split()
+    text: bytes = b"%d " * count % members
+    return text.split()
 
 
 def zipmap_pairs(data: bytes) -> list[tuple[bytes, bytes]]:

@@ -81,7 +81,7 @@ def _read_encoded(data: bytes, position: int, head: int) -> tuple[bytes, int]:
         end = position + (3 if head == ENCODED_INT16 else 5)
         if end > len(data):
             raise short_read(position)
-        return b"%d" % (_unpack_int16 if head == ENCODED_INT16 else _unpack_int32)(data, position + 1), end
+        return b"%d" % (_unpack_int16 if head == ENCODED_INT16 else _unpack_int32)(data, position + 1)[0], end
     if head != ENCODED_LZF:
         raise RdbError(f"Unknown RDB string encoding type {head & 63}", position)
     packed_length = data[position + 1]
@@ -119,7 +119,7 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
             start = position + 2
             position = start + ((head & 63) << 8 | data[position + 1])
         elif head == ENCODED_INT32 and position + 5 <= size:
-            append(b"%d" % _unpack_int32(data, position + 1))
+            append(b"%d" % _unpack_int32(data, position + 1)[0])
             position += 5
             continue
         elif head >= ENCODED_INT8:

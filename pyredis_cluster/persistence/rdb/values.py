@@ -118,7 +118,8 @@ def _set(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int
         raise RdbError("Duplicate set members detected", start)
     if count > min(limits.set_max_intset_entries, _INTSET_MAX_ENTRIES):
         return _set_of(members, HASHTABLE), position
-    if integer_or_none(strings[0]) is not None:
+    # The set is an intset as long as only integers were added, so two or more at the start get sorted.
+    if integer_or_none(strings[0]) is not None and (count == 1 or integer_or_none(strings[1]) is not None):
         return Set.of(members, limits, INTSET), position
     fits = (
         count <= limits.set_max_listpack_entries and max(map(len, strings)) <= limits.set_max_listpack_value
