@@ -106,3 +106,12 @@ def test_reason_for_a_refused_payload_is_logged(harness: Harness) -> None:
     assert harness.host.log.messages == [
         "Internal error in RDB reading offset 1 -> Hash ziplist integrity check failed."
     ]
+
+
+def test_valkey_restores_a_payload_of_redis_only_if_relaxed():
+    valkey = Harness(valkey_version="9.1")
+    payload = b"\x00\x01v\x0d\x003\xa1G\x01\x1e\x8d\xfd\x0e"
+    assert "version or checksum" in str(valkey.run("RESTORE", "k", "0", payload))
+    valkey.run("CONFIG", "SET", "rdb-version-check", "relaxed")
+    valkey.run("RESTORE", "k", "0", payload)
+    assert valkey.run("GET", "k") == b"v"

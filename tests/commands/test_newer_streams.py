@@ -122,12 +122,3 @@ def test_effects(server, line, events, propagated):
     effects = server.record_effects()
     assert server.events(*line.split()) == events
     assert effects == ([propagated.split()] if propagated else [])
-
-
-def test_valkey_restores_a_payload_of_redis_only_if_relaxed():
-    valkey = Harness(valkey_version="9.1")
-    payload = b"\x00\x01v\x0d\x003\xa1G\x01\x1e\x8d\xfd\x0e"
-    assert "version or checksum" in str(valkey.run("RESTORE", "k", "0", payload))
-    run(valkey, "CONFIG SET rdb-version-check relaxed")
-    valkey.run("RESTORE", "k", "0", payload)
-    assert run(valkey, "GET k") == b"v"
