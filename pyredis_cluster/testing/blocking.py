@@ -88,8 +88,8 @@ class BlockingSlotMigration(RemoteSlotMigration[BlockingClusterNode]):
     def move_keys(self, part: float = 1.0) -> list[bytes]:
         """Move keys of the slot from the source to the target, in the order of their names.
 
-        `part` is the share of the source's remaining keys to move, from 0 to 1. Returns the moved keys.
-        Raises `redis.ResponseError` and `redis.ConnectionError`.
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
         """
         return self._thread.run(self._migration.move_keys(part))
 
