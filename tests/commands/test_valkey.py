@@ -106,6 +106,7 @@ def test_acl_load_keeps_the_clients_of_remaining_users(valkey):
     valkey.state.users.load_file(b"user a on nopass +@all ~* db=1\n", "users.acl")
     assert (stays.closed, goes.closed) == (False, True)
     assert str(stays.run("GET k")) == "NOPERM No permissions to access database"
+    assert b"acl_access_denied_db:1\r\n" in valkey.run("INFO stats")
 
 
 def test_one_file_cannot_ask_for_both_products():

@@ -139,3 +139,14 @@ async def test_a_script_is_told_that_another_node_has_its_key():
     async with Cluster(valkey_version="8.1", primaries=2, replicas_per_primary=0) as cluster:
         error = cluster.nodes[0].run("EVAL", "return server.pcall('get', 'a').err", "0")
         assert error == b"ERR Script attempted to access a non local key in a cluster node"
+
+
+@virtual_time
+async def test_the_next_test_gets_empty_command_logs():
+    async with Server(valkey_version="8.1") as server:
+        async with server.client() as client:
+            await client.echo("x" * (1 << 20))
+        logs = ("large-request", "large-reply")
+        assert [server.run("COMMANDLOG", "LEN", log) for log in logs] == [1, 1]
+        server.clear()
+        assert [server.run("COMMANDLOG", "LEN", log) for log in logs] == [0, 0]

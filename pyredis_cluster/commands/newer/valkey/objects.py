@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from functools import partial
 
-from pyredis_cluster.commands.object import object_encoding, object_refcount
+from pyredis_cluster.commands.object import object_encoding
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import Handler
@@ -29,15 +29,6 @@ def _encoding(room: tuple[int, int], call: Call, argv: list[bytes]) -> Reply:
         return name
     size = len(key) + len(value) + _EXPIRY_BYTES * (key in call.db.expires)
     return b"embstr" if size <= room[len(key) > _SHORT_KEY_BYTES] else b"raw"
-
-
-@objects.since("valkey-8.1.0", "OBJECT REFCOUNT")
-def unshared_refcount(call: Call, argv: list[bytes]) -> Reply:
-    """OBJECT REFCOUNT key
-
-    1, since no values are shared; nil if the key does not exist.
-    """
-    return object_refcount(call, argv) and 1
 
 
 def _with_fast_object(debug: Handler) -> Handler:
