@@ -324,6 +324,9 @@ class Node:
         state = self.server.state
         if state.maintenance is not None:
             state.maintenance.forget_history()
+        if state.hot_keys is not None:
+            state.hot_keys.stop()
+            state.hot_keys = None
         if state.scripting is not None:
             self.run("SCRIPT", "FLUSH")
         if not self.is_replica:

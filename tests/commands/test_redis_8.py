@@ -7,6 +7,7 @@ from pyredis_cluster.commands.newer import key_sizes
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.execution import hot_keys
+from pyredis_cluster.testing import Cluster
 from tests.support.inprocess import Harness
 
 
@@ -37,6 +38,13 @@ def test_tracking_of_hot_keys_ends_after_its_duration(server):
     assert hot(server, b"collection-duration-ms") == 2000
     assert hot(server, b"by-net-bytes") == []
     assert server.state.gate == 0
+
+
+def test_a_reset_between_tests_forgets_hot_keys():
+    with Cluster(primaries=1, redis_version="8.6") as cluster:
+        cluster.nodes[0].run("HOTKEYS", "START", "METRICS", "1", "NET")
+        cluster.reset()
+        assert cluster.nodes[0].run("HOTKEYS", "GET") is None
 
 
 def test_a_hot_key_is_found_in_a_sample_of_many_keys(server, monkeypatch):
