@@ -76,7 +76,7 @@ class Fixer:
                 return
 
     def _close_on_replicas(self, slot: int) -> list[Step]:
-        """The steps that remove marks which only replicas have, as after a SETSLOT that timed out in Valkey."""
+        """Steps to remove marks that only replicas have, as after a SETSLOT that timed out in Valkey."""
         marked = [node for node in self._cluster.nodes if slot in node.migrating or slot in node.importing]
         followed = {node.primary_id for node in marked}
         primaries = self._cluster.primaries

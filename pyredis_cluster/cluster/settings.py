@@ -80,9 +80,12 @@ class ClusterSettings:
     """Whether CLUSTER INFO counts failing nodes. Reports about a failed node are then ignored."""
     counts_bytes: bool = False
     shows_shard_id: bool = False
+    finds_shard_slots: bool = False
+    """Whether CLUSTER SHARDS shows the slots of any member, not only those of the first one."""
     refuses_own_marks: bool = False
     """Whether SETSLOT refuses this node itself as the other end of a migration."""
     scales_election_delay: bool = False
+    """Whether the delay before an election shrinks with the node timeout."""
 
     @property
     def listen_port(self) -> int:

@@ -50,8 +50,10 @@ def shards_reply(state: ClusterState, advertised: AdvertisedAddresses = AS_ANNOU
     reply: list[Value] = []
     for shard_id, members in state.shards.items():
         slots: list[Value] = []
-        # Redis 7.2 shows the slots of the first member, even if that is a failed primary that was replaced.
-        shown = members[0] if state.newer is None else max(members, key=lambda node: node.slot_count)
+        shown = members[0]
+        if state.settings.finds_shard_slots:
+            # The first member may be a failed primary that was replaced.
+            shown = max(members, key=lambda node: node.slot_count)
         for run in bitmap.ranges(shown.slot_owner.slots):
             slots.extend(run)
         nodes: list[Value] = [_shard_member(state, node, advertised) for node in members]

@@ -72,6 +72,8 @@ def test_life_of_a_mixed_cluster(name):
             (compare_views, "7.2"),
             (compare_announcements, "valkey-8.0"),
             (publish_both_ways, "7.2"),
+            # Valkey 8.0 forgets to count the light messages that it sends.
+            (compare_message_counts, "7.4,valkey-8.1"),
             (compare_slot_statistics, "8.2,valkey-8.0"),
             (scan_all_nodes, "valkey-9.1"),
             (share_marks_and_fix, "valkey-8.0"),
@@ -148,6 +150,9 @@ def publish_both_ways(cluster):
             subscriber.call("SUBSCRIBE", "news")
             talk(sender, "PUBLISH news hello")
             assert subscriber.read().endswith(b"hello\r\n")
+
+
+def compare_message_counts(cluster):
     ours, real = (
         [line for line in text_of(each, "CLUSTER INFO").split() if "_pub" in line]
         for each in cluster.primaries

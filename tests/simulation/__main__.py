@@ -1,6 +1,7 @@
 """Runs the simulation of one seed, or of all seeds in a range.
 
 python -m tests.simulation SEED [SEED]                 a cluster
+python -m tests.simulation --valkey SEED [SEED]        a cluster that emulates Valkey 9.1
 python -m tests.simulation --sentinels SEED [SEED]     a primary, replicas and sentinels
 python -m tests.simulation --migrations SEED [SEED]    atomic slot migrations
 """
@@ -9,13 +10,18 @@ from __future__ import annotations
 
 import sys
 import time
+from functools import partial
 
 from tests.simulation import life, sentinels, slot_migration
 
 
 def main() -> int:
     """Run the seeds that the command line names. Returns the exit code: 1 if one of them failed."""
-    live = {"--sentinels": sentinels.live, "--migrations": slot_migration.live}.get(sys.argv[1], life.live)
+    live = {
+        "--valkey": partial(life.live, valkey=True),
+        "--sentinels": sentinels.live,
+        "--migrations": slot_migration.live,
+    }.get(sys.argv[1], life.live)
     first, last = int(sys.argv[1 if live is life.live else 2]), int(sys.argv[-1])
     failed = 0
     for seed in range(first, last + 1):

@@ -74,13 +74,13 @@ class Outcome:
     virtual_s: float = 0.0
 
 
-def live(seed: int, *, steps: int = 7) -> Outcome:
-    """Simulate the run of one seed, with at least `steps` random faults.
+def live(seed: int, *, steps: int = 7, valkey: bool = False) -> Outcome:
+    """Simulate the run of one seed, with at least `steps` random faults. With `valkey`, nodes are Valkey 9.1.
 
     Raises AssertionError, with seed and latest events, if a rule is broken.
     """
     with _without_collector():
-        return _live_in_world(seed, steps)
+        return _live_in_world(seed, steps, valkey)
 
 
 @contextlib.contextmanager
@@ -97,7 +97,7 @@ def _without_collector() -> Iterator[None]:
         gc.collect()
 
 
-def _live_in_world(seed: int, steps: int) -> Outcome:
+def _live_in_world(seed: int, steps: int, valkey: bool) -> Outcome:
     random = Random(seed)
     outcome = Outcome()
     # In every fourth run, only servers fail. Messages then arrive in time, so more rules can be checked.
@@ -112,13 +112,14 @@ def _live_in_world(seed: int, steps: int) -> Outcome:
             primaries=primaries,
             replicas=replicas,
             node_timeout_ms=random.choice((250, 1000, 1000, 2000) if links_fail else (250, 500)),
+            **({"valkey_version": "9.1"} if valkey else {}),
         )
         outcome.nodes = len(cluster.hosts)
         world.network.quality.jitter_s = random.choice((0.0, 0.002))
         try:
             world.run(_live(cluster, random, steps, outcome, links_fail=links_fail))
         except Exception as error:
-            how = f"to repeat it: python -m tests.simulation {seed}"
+            how = f"to repeat it: python -m tests.simulation {'--valkey ' * valkey}{seed}"
             raise AssertionError(f"seed {seed}: {error!r}\n{world.story()}\n{how}") from error
         outcome.virtual_s = world.now_s
     return outcome

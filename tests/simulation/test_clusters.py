@@ -29,5 +29,10 @@ def test_a_cluster_survives_whatever_happens(first: int) -> None:
     assert acknowledged > 10 * len(outcomes), "too few writes for a test of what becomes of them"
 
 
+@pytest.mark.parametrize("seed", [2, 8, 45, 50])
+def test_a_cluster_of_valkey_survives(seed: int) -> None:
+    assert live(seed, valkey=True).acknowledged
+
+
 def test_a_seed_repeats_exactly() -> None:
     assert live(7) == live(7)

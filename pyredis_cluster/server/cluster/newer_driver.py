@@ -88,7 +88,7 @@ class NewerDriver(ClusterDriver, NewerCluster):
         flush()
 
     def count_sharing_replicas(self) -> int:
-        if not self._cluster.myself.replicas or self.is_replica:
+        if self.is_replica:
             return 0
         replicas = self._state.replicas or ()
         return sum(each.state is ReplicaState.ONLINE and each.version >= (8,) for each in replicas)

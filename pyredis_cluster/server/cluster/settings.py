@@ -53,6 +53,7 @@ _DETAILS = {
 """For each directive: its detail, and the release from which nodes announce it."""
 _SINCE = {
     "sends_extensions": "7.0.0",
+    "finds_shard_slots": "7.4.0,valkey-8.0.0",
     "has_secret": "8.0.0",
     "is_valkey": "valkey-8.0.0",
     "votes_again": "valkey-8.1.0",

@@ -102,6 +102,13 @@ def test_a_light_message_with_a_wrong_length_is_refused(size):
         list(Framer(reads_light=True).feed(LIGHT[:4] + size.to_bytes(4, "big") + LIGHT[8:]))
 
 
+def test_a_shard_shows_the_slots_of_its_new_primary():
+    bench = bench_of("7.4")
+    former = bench.peer(A)
+    bench.state.join_shard(bench.peer(B, slots=[1, 2]), former.shard_id)
+    assert bench.core.shards_reply()[-1][b"slots"] == [1, 2]
+
+
 def test_info_counts_failing_nodes():
     bench = bench_of("valkey-9.0")
     for node in (bench.peer(A, slots=[1]), bench.peer(B)):

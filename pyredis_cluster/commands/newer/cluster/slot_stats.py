@@ -30,8 +30,8 @@ cluster = Additions("cluster")
     flags=LOADING | STALE,
     since=_SINCE,
     tips=("nondeterministic_output", "request_policy:all_shards"),
-    syntax="filter=<slotsrange=(SLOTSRANGE start-slot end-slot) | "
-    "orderby=(ORDERBY metric [LIMIT limit:integer] order=[ASC | DESC])>",
+    syntax="filter=<SLOTSRANGE slotsrange=(start-slot end-slot) | "
+    "ORDERBY orderby=(metric [LIMIT limit] order=[ASC | DESC])>",
     summary="Shows how much the slots of this shard are used.",
     complexity="O(N) where N is the total number of slots based on arguments. O(N*log(N)) with ORDERBY "
     "subcommand.",
