@@ -327,6 +327,9 @@ class Node:
         if state.hot_keys is not None:
             state.hot_keys.stop()
             state.hot_keys = None
+        if state.valkey is not None:
+            state.valkey.large_requests.clear()
+            state.valkey.large_replies.clear()
         if state.scripting is not None:
             self.run("SCRIPT", "FLUSH")
         if not self.is_replica:
