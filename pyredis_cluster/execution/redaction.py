@@ -7,30 +7,28 @@ before that, it is shown unchanged. This module does the same.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
 
 from pyredis_cluster.config.directives import is_sensitive
 from pyredis_cluster.protocol.numbers import integer_or_none
-from pyredis_cluster.version import DEFAULT, Version
+from pyredis_cluster.version import DEFAULT, Version, is_valkey
 
 _REDACTED = b"(redacted)"
 
 
 def redacted(argv: list[bytes], name: bytes | None = None, of: Version = DEFAULT) -> list[bytes]:
     """`argv`, or a copy without its secret arguments. `name` is the original name of a renamed command."""
-    name = name or argv[0].lower()
-    find = partial(_of_config, of=of) if name == b"config" else _FINDERS.get(name)
+    find = _FINDERS.get(name or argv[0].lower())
     if find is None:
         return argv
-    secret = set(find(argv))
+    secret = set(find(argv, of))
     return [_REDACTED if index in secret else word for index, word in enumerate(argv)] if secret else argv
 
 
-def _of_auth(argv: list[bytes]) -> Iterable[int]:
+def _of_auth(argv: list[bytes], of: Version) -> Iterable[int]:
     return range(1, len(argv)) if len(argv) <= 3 else ()
 
 
-def _of_hello(argv: list[bytes]) -> Iterable[int]:
+def _of_hello(argv: list[bytes], of: Version) -> Iterable[int]:
     if len(argv) < 2 or integer_or_none(argv[1]) not in (2, 3):
         return
     index = 2
@@ -54,11 +52,12 @@ def _of_config(argv: list[bytes], of: Version) -> Iterable[int]:
             yield index + 1
 
 
-def _of_acl(argv: list[bytes]) -> Iterable[int]:
-    return range(2, len(argv)) if len(argv) > 2 and argv[1].lower() == b"setuser" else ()
+def _of_acl(argv: list[bytes], of: Version) -> Iterable[int]:
+    subcommands = (b"setuser", b"getuser", b"deluser") if is_valkey(of) else (b"setuser",)
+    return range(2, len(argv)) if len(argv) > 2 and argv[1].lower() in subcommands else ()
 
 
-def _of_migrate(argv: list[bytes]) -> Iterable[int]:
+def _of_migrate(argv: list[bytes], of: Version) -> Iterable[int]:
     index = 6
     while index < len(argv):
         option = argv[index].lower()
@@ -69,9 +68,10 @@ def _of_migrate(argv: list[bytes]) -> Iterable[int]:
         index += 1 + count
 
 
-_FINDERS: dict[bytes, Callable[[list[bytes]], Iterable[int]]] = {
+_FINDERS: dict[bytes, Callable[[list[bytes], Version], Iterable[int]]] = {
     b"acl": _of_acl,
     b"auth": _of_auth,
     b"hello": _of_hello,
+    b"config": _of_config,
     b"migrate": _of_migrate,
 }

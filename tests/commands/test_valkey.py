@@ -52,6 +52,8 @@ def test_the_log_of_large_requests_is_limited_and_hides_passwords(valkey):
     valkey.run("CONFIG SET primaryauth secret tls-key-file-pass secret")
     [entry] = valkey.run("COMMANDLOG GET -1 large-request")
     assert entry[3][2:] == [b"primaryauth", b"(redacted)", b"tls-key-file-pass", b"(redacted)"]
+    valkey.run("ACL DELUSER somebody")
+    assert valkey.run("COMMANDLOG GET 1 large-request")[0][3][2] == b"(redacted)"
 
 
 def test_slow_commands_of_a_script_name_its_client(valkey):
