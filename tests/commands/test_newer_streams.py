@@ -113,7 +113,7 @@ def test_incomplete_producers_are_refused(server):
         ("XACKDEL s g IDS 1 2", [], None),
         ("XACKDEL s g IDS 1 1", [b"xdel s"], b"XACKDEL s g IDS 1 1"),
         ("XTRIM s MAXLEN ~ 1 DELREF", [b"xtrim s"], b"XTRIM s MAXLEN = 1 DELREF"),
-        ("XTRIM s MAXLEN ~ 0 ACKED", [b"xtrim s"], b"XTRIM s MINID = 2-1 ACKED"),
+        ("XTRIM s MAXLEN ~ 0 ACKED", [b"xtrim s"], b"XTRIM s MAXLEN = 0 ACKED"),
         ("XCFGSET s IDMP-MAXSIZE 100", [], None),
         ("XCFGSET s IDMP-MAXSIZE 5", [], b"XCFGSET s IDMP-MAXSIZE 5"),
     ],

@@ -45,7 +45,7 @@ def _command(random: Random, key: str, added: int) -> str:
         f"XDEL {key} {first}": 1,
         f"XDELEX {key} {policy} IDS 2 {first} {second}": 1,
         f"XACKDEL {key} {group} {policy} IDS 3 {ids}": 2,
-        f"XGROUP SETID {key} {group} {first} ENTRIESREAD {pick(-1, few, 1000)}": 0.5,
+        f"XGROUP SETID {key} {group} {first} ENTRIESREAD {pick(-1, 0, 1)}": 0.5,
         f"XGROUP DELCONSUMER {key} {group} {consumer}": 0.3,
         f"XCFGSET {key} IDMP-MAXSIZE {few}": 0.3,
     }

@@ -357,11 +357,17 @@ class Stream(Value):
             self._find_first_id()
         return removed
 
-    def trim_entry(self, entry_id: StreamId) -> None:
-        """Remove one entry as trimming does: unlike `delete`, without a trace in `max_deleted_id`."""
-        max_deleted_id = self.max_deleted_id
-        self.delete(entry_id)
-        self.max_deleted_id = max_deleted_id
+    def trim_in(self, node: StreamNode, places: list[int], *, keeps_node: bool) -> None:
+        """Remove the entries at `places` of `node`, without a trace in `max_deleted_id`.
+
+        If none are left, the node is removed, too, unless `keeps_node` is set.
+        """
+        for place in places:
+            node.delete(place, place + 1)
+        self.length -= len(places)
+        if not node.live_count and not keeps_node:
+            self._remove_node(self._node_place(node.master_id))
+        self._find_first_id()
 
     def _find_first_id(self) -> None:
         self.first_id = next((node.id_at(places[0]) for node, places in self.spans(count=1)), MIN_ID)

@@ -15,8 +15,8 @@ from pyredis_cluster.commands.newer.streams.references import (
 from pyredis_cluster.commands.stream_trim import TrimOptions
 from pyredis_cluster.commands.streams import TRIMMING, xadd, xtrim
 from pyredis_cluster.execution.additions import Additions
-from pyredis_cluster.keyspace.types.stream import Stream
-from pyredis_cluster.keyspace.types.stream_id import MAX_ID, StreamId, id_text, next_id
+from pyredis_cluster.keyspace.types.stream import Stream, StreamNode
+from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
 
 streams = Additions("stream")
 
@@ -31,7 +31,10 @@ class PolicyOptions(TrimOptions):
     """The options for trimming, with a policy. With DELREF or ACKED, `~` only limits the work."""
 
     _policy: Policy | None = None
-    _last_removed: StreamId | None = None
+    _is_single = False
+    """Whether entries were removed one by one."""
+    _stopped_at: StreamId | None = None
+    """The id before which LIMIT has ended that."""
 
     def take(self, argv: list[bytes], at: int) -> int:
         """Read the option at index `at`. Returns the index after it, or `at` if there is no option."""
@@ -43,12 +46,14 @@ class PolicyOptions(TrimOptions):
 
     def make_exact(self, argv: list[bytes], stream: Stream) -> None:
         """Change the XADD or XTRIM in `argv`, so that replicas remove exactly the entries removed here."""
-        super().make_exact(argv, stream)
-        last = self._last_removed
-        if last is not None and last < MAX_ID and (self.min_id is not None or self._policy is Policy.ACKED):
-            # Redis sends the length or the first id. With these, a replica can remove too few entries.
-            argv[self.threshold_at - 2] = b"MINID"
-            argv[self.threshold_at] = id_text(next_id(last))
+        at = self.threshold_at
+        # Redis always sends the length or the first id. With a policy, its replicas then remove too little.
+        if self._stopped_at is not None:
+            argv[at - 2 : at + 1] = b"MINID", b"=", id_text(self._stopped_at)
+        elif self._is_single:
+            argv[at - 1] = b"="
+        else:
+            super().make_exact(argv, stream)
 
     def _remove(self, stream: Stream, limit: int) -> int:
         if self._policy in (None, Policy.KEEPREF):
@@ -56,25 +61,36 @@ class PolicyOptions(TrimOptions):
         return self._remove_singly(stream, limit)
 
     def _remove_singly(self, stream: Stream, limit: int) -> int:
+        self._is_single = True
         removed = 0
         for node in stream.nodes.copy():
+            if self.length is not None and stream.length <= self.length:
+                break
             if limit and removed + node.live_count > limit:
+                self._stopped_at = node.master_id if self.min_id is None else min(node.master_id, self.min_id)
                 break
             # Like Redis, end in the node that has the threshold, even if ACKED keeps entries before it.
             is_last = not self._is_surplus(node.id_at(len(node) - 1), stream.length - node.live_count)
-            for entry_id in node.ids(node.live_places(0, len(node))):
-                if not self._is_surplus(entry_id, stream.length - 1):
-                    return removed
-                if self._policy is Policy.DELREF:
-                    drop_references(stream, entry_id)
-                elif is_referenced(stream, entry_id):
-                    continue
-                stream.trim_entry(entry_id)
-                self._last_removed = entry_id
-                removed += 1
+            places = self._release(stream, node)
+            stream.trim_in(node, places, keeps_node=is_last)
+            removed += len(places)
             if is_last:
                 break
         return removed
+
+    def _release(self, stream: Stream, node: StreamNode) -> list[int]:
+        """The places of the entries to remove from `node`. With DELREF, these are no longer pending."""
+        places: list[int] = []
+        for place in node.live_places(0, len(node)):
+            entry_id = node.id_at(place)
+            if not self._is_surplus(entry_id, stream.length - len(places) - 1):
+                break
+            if self._policy is Policy.DELREF:
+                drop_references(stream, entry_id)
+            elif is_referenced(stream, entry_id):
+                continue
+            places.append(place)
+        return places
 
     def _is_surplus(self, entry_id: StreamId, remaining: int) -> bool:
         """Whether the threshold allows removing entries up to `entry_id`, if `remaining` are then left."""
