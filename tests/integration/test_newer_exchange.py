@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 
 STREAMS = int(os.environ.get("PYREDIS_TEST_STREAMS", "12"))
 KEYS = [f"s{number}" for number in range(STREAMS)]
-OPTIONS = ("--stream-node-max-entries", "4", "--repl-diskless-sync-delay", "0")
+OPTIONS = ("--stream-node-max-entries", "4", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb")
 AOF = ("--appendonly", "yes", "--appendfsync", "always")
 
 
