@@ -113,6 +113,9 @@ class Evictor:
             return []
         deadlines = db.deadlines
         size = len(deadlines)
+        if size < len(expires):
+            # The heap is being rebuilt, and has only the newest keys so far, or none. Take the oldest.
+            return list(islice(expires, count))
         picks = [deadlines[int(random() * size)] for _ in range(2 * count)]
         # `deadlines` also has outdated entries. If all picks are outdated, take any keys with an expiry time:
         # there are probably only a few.

@@ -62,6 +62,22 @@ async def test_the_heap_of_deadlines_is_rebuilt_while_keys_change():
         assert len(db.deadlines) < MANY_KEYS + 100
 
 
+@pytest.mark.parametrize("has_new_key", [False, True])
+@pytest.mark.parametrize("policy", ["volatile-lru", "volatile-ttl", "volatile-random"])
+async def test_an_old_key_is_evicted_while_the_heap_is_rebuilt(policy, has_new_key):
+    async with serving(maxmemory_policy=policy) as server:
+        db = filled(server)
+        for number in range(10, MANY_KEYS):
+            db.discard(b"%d" % number)
+        db.set_expire(b"1", FAR_MS + 1)
+        assert not db.deadlines
+        if has_new_key:
+            db.add(b"new", String(b"new"))
+            db.set_expire(b"new", FAR_MS + 2)
+        _, key = server.state.eviction.evictor.pick()
+        assert db.values[key].data == b"old"
+
+
 @pytest.mark.parametrize("is_paused", [False, True])
 async def test_an_expiry_cycle_goes_on_in_steps_unless_clients_are_paused(is_paused):
     async with serving() as server:
