@@ -37,6 +37,9 @@ class NewerDriver(ClusterDriver, NewerCluster):
     def __init__(self, server: Server, *args: Any, **options: Any) -> None:
         self.slot_statistics = SlotStatistics(server.state)
         super().__init__(*args, **options)
+        if self.settings.has_secret:
+            # The core's generator is predictable: clients see its numbers, for example in SRANDMEMBER.
+            self._cluster.secret = b"%040x" % server.secret_bits(160)
         self._shutdown = ShutdownModifiers(server, self._cluster)
         server.persistence.stream_notes = self._notes_for_replicas
 
