@@ -33,6 +33,8 @@ class ExpiryCycle:
         self._next_database = 0
         self._left_ns = 0
         """The time that a cycle which runs in steps may still take."""
+        self.is_held = False
+        """Whether data is being loaded. A later command of the AOF may extend the life of an expired key."""
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
         self.expired_keys = self.expired_fields = 0
@@ -52,6 +54,8 @@ class ExpiryCycle:
         `budget_ns`. The next cycle begins with the database where this one stopped. O(d log n) for d expired
         keys.
         """
+        if self.is_held:
+            return
         chores = self._keyspace.chores
         if chores is None or budget_ns <= _STEP_NS:
             self._count_cycle(is_done=self._expire_for(budget_ns, after_each))
@@ -78,7 +82,7 @@ class ExpiryCycle:
         """Whether time is left, and no command since the last step has turned expiry off."""
         keyspace = self._keyspace
         is_on = keyspace.active_expire_enabled and keyspace.expires_on_access and not keyspace.expiry_paused
-        return is_on and self._left_ns > 0
+        return is_on and not self.is_held and self._left_ns > 0
 
     def _expire_for(self, duration_ns: int, after_each: Callable[[], None]) -> bool:
         """Delete expired keys and fields for about this long at most. Returns whether none are left."""

@@ -368,6 +368,7 @@ class Loading:
 
     def _enter(self, gate_bit: int) -> None:
         self._server.state.set_gate(gate_bit, True)
+        self._server.state.expiry.is_held = True
         # Turn garbage collection off during loading: all new objects belong to the dataset, so none is
         # garbage.
         self._enables_gc = gc.isenabled()
@@ -380,6 +381,7 @@ class Loading:
         if state.maxmemory:
             state.eviction.count_anew()
         state.set_gate(GATE_LOADING | GATE_ASYNC_LOADING, False)
+        state.expiry.is_held = False
 
     def _loaded(self, sink: KeyspaceSink, reader: RdbReader, *, keeps_libraries: bool = False) -> None:
         log = self._server.log

@@ -488,3 +488,24 @@ async def test_idempotent_messages_are_added_as_they_were_long_ago(disk: Simulat
     put(disk, base=b"", incr=encode_requests(line.split() for line in lines), manifest=MANIFEST)
     loaded = await Loaded(disk, redis_version="8.6").load()
     assert [entry_id for entry_id, _ in loaded.keyspace.databases[0].values[b"s"]] == [(1, 0), (200_000, 0)]
+
+
+async def test_no_key_expires_while_the_file_is_replayed(disk: SimulatedDisk) -> None:
+    overdue = b"".join(encode_request(b"SET", key, b"v", b"PXAT", b"5") for key in (b"kept", b"gone"))
+    others = encode_request(b"SET", b"n", bytes(2000)) * 100
+    async with (
+        serving(disk=disk, appendonly=True, appendfilename="a") as server,
+        peer(server) as client,
+    ):
+        put(disk, incr=overdue + others + encode_request(b"PERSIST", b"kept"))
+        await client.call("CONFIG", "SET", "loading-process-events-interval-bytes", "1024")
+        client.send(encode_request(b"DEBUG", b"LOADAOF"))
+        keyspace = server.state.keyspace
+        async with asyncio.timeout(10):
+            while not keyspace.key_count():  # noqa: ASYNC110 (`until` could miss the short time of loading)
+                await asyncio.sleep(0)
+        assert server.loading.is_active
+        server.state.run_expiry_cycle(keyspace.now_ms)
+        assert await client.read() == b"+OK\r\n"
+        assert await client.call("GET", "kept") == b"$1\r\nv\r\n"
+        await until(lambda: keyspace.expired_keys == 1)
