@@ -36,6 +36,16 @@ if TYPE_CHECKING:
 _SESSION_ID: Final = 2**64 - 1
 _CORRUPT_TAIL = "aof-load-corrupt-tail-max-size"
 _ERROR_TEXT_CHARACTERS: Final = 4096
+_OF_OTHER_VERSIONS: Final = {
+    **dict.fromkeys(("set", "bitop", "xtrim", "geosearchstore"), b"ERR syntax error"),
+    **dict.fromkeys(("restore", "restore-asking"), b"ERR Bad data format"),
+    **dict.fromkeys(("hsetex", "hpexpireat"), b"ERR"),
+    "xadd": b"ERR Invalid stream ID",
+}
+"""For commands whose options or payloads differ between versions: how the error for unknown ones begins.
+
+Redis skips such a command, and its next rewrite makes the loss permanent. This server refuses to start.
+"""
 
 
 async def load_files(server: Server, directory: AofDirectory) -> bool:
@@ -298,11 +308,24 @@ class _FileLoading:
             )
             return
         text = error.message.decode("utf-8", "surrogateescape")[:_ERROR_TEXT_CHARACTERS]
+        if advice := self._advice_against_loss(entry.command.name, error):
+            self._failure = self._failure or (
+                f"Cannot run '{name}' reading the append only file {self._name} ({text}): {advice}"
+            )
+            return
         self._log.warning(
             f"== CRITICAL == This server is sending an error to its AOF-loading-client: '-{text}' after "
             f"processing the command '{entry.command.name}'"
         )
         self._server.state.statistics.unexpected_error_replies += 1
+
+    def _advice_against_loss(self, command: str, error: CommandError) -> str | None:
+        """How to load the file, if the error shows that another kind of server wrote it; otherwise None."""
+        if command == "select" and self._server.config.flag("cluster-enabled"):
+            return "start with the valkey-version and cluster-databases that wrote the file"
+        if error.message.startswith(_OF_OTHER_VERSIONS.get(command, ())):
+            return "start with the redis-version or valkey-version that wrote the file"
+        return None
 
     def _bad_format(self, valid_up_to: int) -> str:
         """The log line for a damaged file; `valid_up_to` is the offset behind its last good command."""

@@ -1,0 +1,52 @@
+"""An AOF that another version has written is loaded whole, or refused."""
+
+import pytest
+
+from pyredis_cluster import Server
+from pyredis_cluster.server.errors import StartError
+from tests.support.inprocess import Harness
+
+REDIS = {"redis-version": "8.6"}
+VALKEY = {"valkey-version": "9.1"}
+
+
+async def check_refusal(directory, writer, reader, requests):
+    """`reader` refuses the last of the requests, and leaves the files as `writer` needs them."""
+    config = {"dir": str(directory), "appendonly": True, "appendfsync": "no", "enable-debug-command": "yes"}
+    async with Server(config=config | writer) as server:
+        for request in requests:
+            server.run(*request)
+        digest = server.run("DEBUG", "DIGEST")
+        server.stop(save=False)
+    with pytest.raises(StartError, match=r"Cannot run .* that wrote the file"):
+        await Server(config=config | reader).start()
+    async with Server(config=config | writer) as server:
+        assert server.run("DEBUG", "DIGEST") == digest
+
+
+@pytest.mark.parametrize(
+    ("writer", "reader", "requests"),
+    [
+        (REDIS, {}, "SET k v IFNE w"),
+        (REDIS, {}, "SET k v; BITOP ONE d k"),
+        (REDIS, {}, "XADD s * f v; XTRIM s MAXLEN 0 DELREF"),
+        (REDIS, {}, "EVAL redis.call('SET','a',1)redis.call('SET','a',2,'IFEQ',1) 0"),
+        (REDIS, VALKEY, "XADD s IDMP producer message * f v"),
+        (REDIS, VALKEY, "HSETEX h FIELDS 1 f v EX 1000"),
+        (VALKEY, REDIS, "GEOADD g 2 1 m; GEOSEARCHSTORE d g BYPOLYGON 3 0 0 5 0 5 5"),
+    ],
+)
+async def test_an_unknown_option_is_refused(tmp_path, writer, reader, requests):
+    await check_refusal(tmp_path, writer, reader, map(str.split, requests.split(";")))
+
+
+async def test_the_payload_of_a_vector_set_is_refused(tmp_path):
+    source = Harness(redis_version="8.6")
+    source.run("VADD v VALUES 2 1 2 element")
+    await check_refusal(tmp_path, REDIS, VALKEY, [("RESTORE", "v", 0, source.run("DUMP v"))])
+
+
+async def test_databases_of_a_cluster_are_not_merged(tmp_path):
+    node = VALKEY | {"cluster-enabled": True}
+    script = "redis.call('SELECT', 1) redis.call('FLUSHDB')"
+    await check_refusal(tmp_path, node | {"cluster-databases": 2}, node, [("EVAL", script, 0)])
