@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.interfaces.host import NoConnection
@@ -13,6 +13,7 @@ from pyredis_cluster.execution.replay import ReplaySession
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.types.timed_hash import TimedHash
     from pyredis_cluster.protocol.errors import CommandError
     from pyredis_cluster.server.server import Server
 
@@ -30,6 +31,8 @@ class Data:
     databases: Mapping[int, Sequence[tuple[bytes, bytes, int]]]
     functions: tuple[bytes, ...] = ()
     """The code of the function libraries."""
+    timed_hashes: Mapping[tuple[int, bytes], TimedHash] = field(default_factory=dict, compare=False)
+    """The hashes with expiring fields, by database and key. Their times count from the moment of the copy."""
 
     @property
     def key_count(self) -> int:
@@ -67,21 +70,27 @@ def _owners(text: str) -> set[tuple[str, ...]]:
 
 
 def take(server: Server) -> Data:
-    """Copy the data of a server. O(data), some microseconds for each key."""
+    """Copy the data of a server, without the hidden keys of an unfinished atomic slot migration.
+
+    O(data), some microseconds for each key.
+    """
     keyspace = server.state.keyspace
     server.state.update_time()
-    now_ms = keyspace.now_ms
+    now_ms, hidden = keyspace.now_ms, keyspace.hidden
     databases = {}
+    timed_hashes = {}
     for number, database in enumerate(keyspace.databases):
         entries = []
         for key, value in database.values.items():
             expires_ms = database.expires.get(key, 0)
-            if not expires_ms or expires_ms > now_ms:
-                payload = dump_payload(value, compress=False)
-                entries.append((key, payload, expires_ms and expires_ms - now_ms))
+            if (expires_ms and expires_ms <= now_ms) or (hidden is not None and hidden.hides(key)):
+                continue
+            entries.append((key, dump_payload(value, compress=False), expires_ms and expires_ms - now_ms))
+            if value.has_field_times and (timed := cast("TimedHash", value)).is_live:
+                timed_hashes[number, key] = timed.shifted(-now_ms)
         if entries:
             databases[number] = entries
-    return Data(databases, tuple(server.state.function_libraries))
+    return Data(databases, tuple(server.state.function_libraries), timed_hashes)
 
 
 def put_back(server: Server, data: Data) -> None:
@@ -94,11 +103,13 @@ def put_back(server: Server, data: Data) -> None:
     # Run the commands as if they were read from an AOF. Commands of a client could be refused, because a slot
     # is migrating or has another owner, or for lack of memory.
     session = ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed)
-    requests = list(_requests(data, has_functions=bool(server.state.function_libraries)))
+    server.state.update_time()
+    now_ms = server.state.keyspace.now_ms
+    requests = list(_requests(data, now_ms, has_functions=bool(server.state.function_libraries)))
     server.work(session.apply, (requests,))
 
 
-def _requests(data: Data, *, has_functions: bool) -> Iterator[list[bytes]]:
+def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:
     yield [b"FLUSHALL", b"SYNC"]
     if has_functions:
         yield [b"FUNCTION", b"FLUSH"]
@@ -107,6 +118,8 @@ def _requests(data: Data, *, has_functions: bool) -> Iterator[list[bytes]]:
     for number, entries in data.databases.items():
         yield [b"SELECT", b"%d" % number]
         for key, payload, left_ms in entries:
+            if timed := data.timed_hashes.get((number, key)):
+                payload = dump_payload(timed.shifted(now_ms), compress=False)
             yield [b"RESTORE", key, b"%d" % left_ms, payload]
 
 

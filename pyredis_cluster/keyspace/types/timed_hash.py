@@ -15,6 +15,7 @@ from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.sizes import OBJECT_BYTES, listpack_bytes
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.errors import WRONG_TYPE
+from pyredis_cluster.protocol.numbers import INT64_MAX
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
@@ -251,6 +252,14 @@ class TimedHash(Hash):
         made.is_live = self.is_live
         made.is_of_valkey = self.is_of_valkey
         made._deadlines = self._deadlines.copy()
+        return made
+
+    def shifted(self, delay_ms: int) -> Self:
+        """A copy in which all expiry times are `delay_ms` later. O(n log n)."""
+        made = self.copy()
+        for field, when_ms in self.times.items():
+            made.times[field] = min(when_ms + delay_ms, INT64_MAX)
+        made._deadlines = sorted((when_ms, field) for field, when_ms in made.times.items())
         return made
 
     def _reorder(self, order: list[bytes]) -> None:

@@ -125,3 +125,34 @@ def test_without_a_loop() -> None:
         client.flushall()
         cluster.restore(snapshot)
         assert client.get("key") == b"value"
+
+
+products = pytest.mark.parametrize("product", [{"redis_version": "8.6"}, {"valkey_version": "9.1"}], ids=str)
+
+
+@products
+@virtual_time
+async def test_hash_fields_keep_their_time_to_live(product):
+    async with Server(config={"enable-debug-command": "yes"}, **product) as server:
+        server.run("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        server.run("HSETEX", "hash", "EX", 100, "FIELDS", 1, "field", "value")
+        server.run("HSETEX", "gone", "EX", 1, "FIELDS", 1, "field", "value")
+        await server.clock.advance(40)
+        snapshot = server.snapshot()
+        for _ in range(2):
+            await server.clock.advance(100)
+            server.restore(snapshot)
+            assert server.run("HTTL", "hash", "FIELDS", 1, "field") == [60]
+            assert server.run("HGET", "gone", "field") is None
+
+
+@products
+@virtual_time
+async def test_keys_of_an_unfinished_atomic_migration_are_only_restored_at_the_source(product):
+    async with Cluster(primaries=2, replicas_per_primary=0, **product) as cluster:
+        cluster.node_for("b").run("SET", "b", "value")
+        migration = await cluster.half_migrate("b", atomic=True)
+        snapshot = cluster.snapshot()
+        await migration.finish()
+        await cluster.restore(snapshot)
+        assert [node.run("KEYS", "*") for node in cluster.nodes] == [[b"b"], []]
