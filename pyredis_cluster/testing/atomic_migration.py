@@ -31,6 +31,17 @@ def _driver_of(node: ClusterNode) -> MigrationDriver:
     return driver
 
 
+def share_secret(nodes: Iterable[ClusterNode]) -> None:
+    """Give all running nodes the lowest of the secrets with which nodes of Redis 8 log in to each other.
+
+    The cluster bus does the same, but after a node has started, a migration can begin before that.
+    """
+    states = [node.core.state for node in nodes if node.is_up]
+    lowest = min((state.secret for state in states), default=b"")
+    for state in states:
+        state.secret = lowest
+
+
 class AtomicMigration(SlotMigration):
     """An atomic migration of `slots` that waits before the handover until `finish` is called.
 

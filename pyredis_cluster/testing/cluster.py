@@ -361,8 +361,9 @@ class Cluster(Hosted[ClusterNode]):
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
         if atomic:
-            from pyredis_cluster.testing.atomic_migration import move_atomically
+            from pyredis_cluster.testing.atomic_migration import move_atomically, share_secret
 
+            share_secret(self.nodes)
             await move_atomically({slot: self.node_for(slot) for slot in slots}, to, self.primaries)
             return
         for slot in slots:
@@ -401,8 +402,9 @@ class Cluster(Hosted[ClusterNode]):
             to = primaries[(primaries.index(source) + 1) % len(primaries)]
         source = await self._whole_owner(number, to)
         if atomic:
-            from pyredis_cluster.testing.atomic_migration import AtomicMigration
+            from pyredis_cluster.testing.atomic_migration import AtomicMigration, share_secret
 
+            share_secret(self.nodes)
             migration: SlotMigration = AtomicMigration([number], source, to)
         else:
             migration = SlotMigration(number, source, to)
