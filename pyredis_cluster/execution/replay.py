@@ -18,6 +18,7 @@ from pyredis_cluster.protocol.errors import CommandError, unknown_command, wrong
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Connection
     from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.table import Entry
 
 _OWN_BITS = gate.GATE_MULTI | gate.GATE_CLOSING | gate.GATE_MONITOR
 
@@ -29,7 +30,7 @@ class ReplaySession(Session):
     that of the primary or AOF. The caller must not deliver commands while `Host.freeze` is in effect.
     """
 
-    __slots__ = ("_failed",)
+    __slots__ = ("_failed", "failed_command")
 
     obeys = True
 
@@ -44,6 +45,8 @@ class ReplaySession(Session):
         self.gate = 0
         self.deny_blocking = True
         self._failed = failed
+        self.failed_command = ""
+        """The name of the command that failed last. Inside a transaction, `failed` only gets the EXEC."""
 
     def set_gate(self, bit: int, on: bool) -> None:
         """Set or clear a GATE_ bit if it is for MULTI, MONITOR or closing, else do nothing.
@@ -79,7 +82,8 @@ class ReplaySession(Session):
         Does nothing here, but a subclass can serve other clients.
         """
 
-    def _note_error(self, error: CommandError) -> None:
+    def _note_error(self, entry: Entry | None, error: CommandError) -> None:
+        self.failed_command = entry.command.name if entry is not None else ""
         self._failed(self.running_argv, error)
 
     def execute_gated(self, argv: Request) -> None:

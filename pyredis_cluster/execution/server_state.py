@@ -210,7 +210,7 @@ class ServerState:
         None if output never has to wait. Once the changes are safe, the function's owner puts the session
         into `outboxes`.
         """
-        self.on_error: Callable[[CommandError], None] | None = None
+        self.on_error: Callable[[Entry | None, CommandError], None] | None = None
         """Called for each error while commands from a primary or an AOF run, since these must not fail."""
         self.observer: Observer | None = None
         """Gets the events of this server, in tests."""
@@ -476,7 +476,7 @@ class ServerState:
         statistics = self.statistics
         statistics.total_error_replies += 1
         if self.on_error is not None:
-            self.on_error(error)
+            self.on_error(entry, error)
         if self.observer is not None:
             self.observer.error_replied(entry, error)
         code = error.code

@@ -308,9 +308,10 @@ class _FileLoading:
             )
             return
         text = error.message.decode("utf-8", "surrogateescape")[:_ERROR_TEXT_CHARACTERS]
-        if advice := self._advice_against_loss(entry.command.name, error):
+        command = self._session.failed_command
+        if advice := self._advice_against_loss(command, error):
             self._failure = self._failure or (
-                f"Cannot run '{name}' reading the append only file {self._name} ({text}): {advice}"
+                f"Cannot run '{command}' reading the append only file {self._name} ({text}): {advice}"
             )
             return
         self._log.warning(
