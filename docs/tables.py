@@ -10,27 +10,28 @@ missing.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from docs.api import reference
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.commands.sentinel_table import SENTINEL_COMMANDS
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directive import Directive
-from pyredis_cluster.config.directives import SECTIONS
+from pyredis_cluster.config.directives import SECTIONS, names_of
 from pyredis_cluster.execution.command import Command
-from pyredis_cluster.version import NEWEST
+from pyredis_cluster.version import DEFAULT, RELEASES, Version, is_valkey
+
+T = TypeVar("T")
 
 DOCS = Path(__file__).parent
 _MADE = "<!-- Made by `python -m docs.tables`; change the declarations instead. -->"
 _ABOUT_COMMANDS = """\
-Every command and subcommand of Redis 7.4, and whether it is here. Those that are here have all their options,
-with the replies and the errors of 7.2, or those of [another version](versions.md) with `redis-version`.
-Commands since 7.4.0 need `redis-version 7.4`. The others are answered as Redis answers unknown commands, and
-`COMMAND` does not list them. There is one command that Redis does not have, and only where it is asked for:
-[`FAULT`](faults.md)."""
+Every command and subcommand of Redis 7.2, and whether it is here, followed by
+[those of newer versions](#newer-than-72). They have all their options, with the replies and the errors of the
+[emulated version](versions.md). Two commands that open-source servers lack exist only if a directive enables
+them: [`FAULT`](faults.md) and [`CLIENT MAINT_NOTIFICATIONS`](maintenance.md)."""
 _ABOUT_DIRECTIVES = """\
 Every directive of redis.conf 7.2 may be in the file and on the command line, and `CONFIG GET` shows it. A
 directive
@@ -89,31 +90,40 @@ class Fact(NamedTuple):
     since: str
     group: str
 
-    @property
-    def shown(self) -> str:
-        """The name as users write it, such as `CONFIG SET`, in Markdown."""
-        return f"`{self.name.upper().replace('|', ' ')}`"
-
 
 def facts() -> list[Fact]:
-    """All commands and subcommands of Redis 7.4, in the order of their names."""
+    """All commands and subcommands of Redis 7.2, in the order of their names."""
     return [Fact(*line.split()) for line in (DOCS / "facts/commands.txt").read_text().splitlines()]
 
 
-def supported() -> set[str]:
-    """The names of all commands and subcommands that a server or a sentinel of any version has."""
-    return {name for table in (*map(commands_for, NEWEST), SENTINEL_COMMANDS) for name in _names(table)}
+def supported(of: Version = DEFAULT) -> dict[str, Command]:
+    """All commands and subcommands of a server of version `of` and of a sentinel, by name."""
+    return {each.name: each for table in (SENTINEL_COMMANDS, commands_for(of)) for each in _flat(table)}
 
 
-def _names(commands: Mapping[bytes, Command]) -> Iterator[str]:
+def _flat(commands: Mapping[bytes, Command]) -> Iterator[Command]:
     for command in commands.values():
-        yield command.name
-        yield from _names(command.subcommands)
+        yield command
+        yield from _flat(command.subcommands)
+
+
+def _newer(table_of: Callable[[Version], Mapping[str, T]]) -> Iterator[tuple[str, T, str, str]]:
+    """The entries that the default version lacks: name, entry, first version of Redis, first of Valkey."""
+    tables = {of: table_of(of) for of in RELEASES if of > DEFAULT}
+    entries = {name: entry for table in tables.values() for name, entry in table.items()}
+    for name in sorted(entries.keys() - table_of(DEFAULT).keys()):
+        first = {is_valkey(of): f"{of[-2]}.{of[-1]}" for of in reversed(tables) if name in tables[of]}
+        yield name, entries[name], first.get(False, _NO), first.get(True, _NO)
+
+
+def _shown(name: str) -> str:
+    """A command's name as users write it, such as `CONFIG SET`, in Markdown."""
+    return f"`{name.upper().replace('|', ' ')}`"
 
 
 def compatibility() -> str:
     """The text of docs/compatibility.md: a table of commands for each group."""
-    here = supported()
+    here = set(supported())
     groups: dict[str, list[Fact]] = {}
     for fact in sorted(facts(), key=lambda fact: fact.group):
         groups.setdefault(fact.group, []).append(fact)
@@ -130,8 +140,12 @@ def compatibility() -> str:
         ),
     ]
     for group, each in groups.items():
-        rows = ((fact.shown, fact.since, _YES if fact.name in here else _NO) for fact in each)
+        rows = ((_shown(fact.name), fact.since, _YES if fact.name in here else _NO) for fact in each)
         pages += [f"## {_title(group)}", table(("command", "since", "here"), rows)]
+    newer = (
+        (_shown(name), redis, valkey, each.docs.summary) for name, each, redis, valkey in _newer(supported)
+    )
+    pages += ["## Newer than 7.2", table(("command", "Redis", "Valkey", "meaning"), newer)]
     return "\n\n".join(pages) + "\n"
 
 
@@ -147,7 +161,10 @@ def configuration() -> str:
     """The text of docs/configuration.md: tables of directives and of lines for sentinels."""
     theirs = set((DOCS / "facts/directives.txt").read_text().split())
     others = [each for section in SECTIONS.values() for each in section if each.name not in theirs]
-    newer = [each for each in others if each.since]
+    newer = (
+        (f"`{name}`", redis, valkey, _change(each), _effect(each), each.summary)
+        for name, each, redis, valkey in _newer(names_of)
+    )
     ours = [each for each in others if not each.since]
     pages = [
         _MADE,
@@ -158,8 +175,8 @@ def configuration() -> str:
         pages += [f"## {title}", _directives(each for each in section if each.name in theirs)]
     pages += [
         "## Newer than 7.2",
-        "With `redis-version` 7.4 or later there are also these. Other servers refuse them.",
-        _directives(newer),
+        "These exist from the given [version](versions.md) on, with its defaults. Others refuse them.",
+        table(("directive", "Redis", "Valkey", "set", "here", "meaning"), newer),
         "## Of this server alone",
         _directives(ours),
         "## Lines of the file only",

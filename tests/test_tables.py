@@ -8,10 +8,9 @@ import pytest
 
 from docs.tables import DOCS, PAGES, SENTINEL_LINES, SENTINEL_STATE, facts, supported
 from pyredis_cluster.sentinel.directives import OPTIONS
-from pyredis_cluster.version import version
 from tests.conformance.command_table import command_docs
 from tests.support.nodes import started
-from tests.support.servers import REDIS_7_2, REDIS_7_4, VALKEY_8_1
+from tests.support.servers import REDIS_7_2, VALKEY_8_1
 
 
 @pytest.mark.parametrize("page", PAGES)
@@ -20,7 +19,7 @@ def test_page_is_up_to_date(page: str) -> None:
 
 
 def test_there_is_no_command_that_redis_does_not_have() -> None:
-    assert supported() <= {fact.name for fact in facts()}
+    assert supported().keys() <= {fact.name for fact in facts()}
 
 
 def test_all_lines_of_sentinel_conf_are_told() -> None:
@@ -30,14 +29,10 @@ def test_all_lines_of_sentinel_conf_are_told() -> None:
 
 @pytest.mark.slow
 @pytest.mark.real_server
-@pytest.mark.parametrize("name", [REDIS_7_4, REDIS_7_2, VALKEY_8_1])
+@pytest.mark.parametrize("name", [REDIS_7_2, VALKEY_8_1])
 def test_facts_are_those_of_a_real_server(name: str) -> None:
     with started(name) as (real,):
         docs = command_docs(SimpleNamespace(control=real.client.ask))
     told = {(name, fields["since"], fields["group"]) for name, fields in docs.items()}
-    ours = {
-        tuple(fact)
-        for fact in facts()
-        if fact.group != "sentinel" and (name == REDIS_7_4 or version(fact.since) <= (7, 2))
-    }
+    ours = {tuple(fact) for fact in facts() if fact.group != "sentinel"}
     assert ours < told if name == VALKEY_8_1 else ours == told

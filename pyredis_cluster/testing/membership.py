@@ -10,7 +10,8 @@ from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.maintenance.replacement import (
     Schedule,
     begin_replacement,
-    drain, pause_writes,
+    drain,
+    pause_writes,
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError

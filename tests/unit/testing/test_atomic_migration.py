@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster import Cluster
+from pyredis_cluster.protocol.errors import CommandError
 
 products = pytest.mark.parametrize("product", [{"valkey_version": "9.0"}, {"redis_version": "8.4"}], ids=str)
 
