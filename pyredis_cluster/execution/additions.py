@@ -14,8 +14,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, TypedDict, Unpack
 
+from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import (
     NONE,
     Category,
@@ -28,7 +30,16 @@ from pyredis_cluster.execution.command import (
     Wrap,
 )
 from pyredis_cluster.execution.keyspec import KeySpec
+from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import Version, first_release, has, version
+
+Around = Callable[[Handler, Call, list[bytes]], Reply]
+"""A handler whose first argument is the command's previous handler."""
+
+
+def around(run: Around) -> Wrap:
+    """Make a value for `wrap` that replaces a handler `older` by `run(older, call, argv)`."""
+    return lambda older: partial(run, older)
 
 
 class Traits(TypedDict, total=False):

@@ -222,7 +222,7 @@ class Job:
         return not self.awaits_reply and self.phase not in (Phase.CONNECTING, Phase.WAITING_FOR_ACK)
 
     def abort(self, outcome: Outcome, detail: str = "") -> None:
-        """Give the migration up, unless it is too late for that."""
+        """End the job with a failure. An export ignores this once it has granted the takeover."""
         self.end(outcome, detail)
 
     def end(self, outcome: Outcome, detail: str = "") -> None:
@@ -234,7 +234,7 @@ class Job:
         self._wind_up()
 
     def _wind_up(self) -> None:
-        """Deal with the keys that the outcome leaves behind, and close the job now or later."""
+        """Ask for the deletion of keys that this node must not keep, and close the job now or after that."""
         raise NotImplementedError
 
     def close(self) -> None:

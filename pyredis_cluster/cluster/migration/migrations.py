@@ -58,7 +58,7 @@ class Migrations(ABC):
 
     @property
     def needs_ticks(self) -> bool:
-        """Whether something can happen by the mere passing of time."""
+        """Whether the timer must keep running, for timeouts, heartbeats or retries."""
         return any(job.phase is not Phase.TRACKING for job in self.jobs)
 
     @property
@@ -100,7 +100,7 @@ class Migrations(ABC):
                 job.end(outcome, detail)
 
     def tick(self) -> None:
-        """Forget the jobs for which all is done."""
+        """Log and remove the jobs that have ended and have no pending effects."""
         for job in [job for job in self.jobs if job.phase is Phase.ENDED and not job.effects]:
             self.jobs.remove(job)
             job.slots = frozenset()  # saves memory while the job stays in the log

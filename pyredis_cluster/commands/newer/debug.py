@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from pyredis_cluster.commands.scripting import scripting_of
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, Around, around
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import Handler
+from pyredis_cluster.execution.command import Handler, Wrap
 from pyredis_cluster.execution.help import with_help
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -15,7 +13,7 @@ from pyredis_cluster.protocol.reply import OK, Reply
 debug = Additions("server")
 
 _LAST_LINE = "    Enable or disable the reply buffer resize cron job"
-_ADDED = """
+_RESIZING_HELP = """
 DICT-RESIZING <0|1>
     Does nothing: the server's dictionaries choose their size themselves.
 """
@@ -26,27 +24,25 @@ SCRIPT <LIST|<sha>>
 _SHA_LENGTH = 40
 
 
-def _debug(call: Call, argv: list[bytes], older: Handler) -> Reply:
-    """Run DEBUG as in Redis 7.4. `older` is its handler in Redis 7.2, and runs all subcommands known there.
+def with_subcommands(run: Around, help_text: str) -> Wrap:
+    """Make a wrapper for DEBUG that adds `help_text` to DEBUG HELP, and passes other requests to `run`."""
 
-    DICT-RESIZING 0|1 returns `OK`.
-    """
-    name = argv[1].lower()
-    if name == b"help" and len(argv) == 2:
-        return with_help(_LAST_LINE, _ADDED)(older)(call, argv)
-    if name == b"dict-resizing" and len(argv) == 3:
-        return OK
-    return older(call, argv)
+    def dispatch(older: Handler, call: Call, argv: list[bytes]) -> Reply:
+        if len(argv) == 2 and argv[1].lower() == b"help":
+            return with_help(_LAST_LINE, help_text)(older)(call, argv)
+        return run(older, call, argv)
+
+    return around(dispatch)
 
 
-debug.since("7.4.0,valkey-8.0.0", "DEBUG", wrap=lambda older: partial(_debug, older=older))
+def _dict_resizing(older: Handler, call: Call, argv: list[bytes]) -> Reply:
+    """DEBUG DICT-RESIZING <0|1>: `OK`, without any effect."""
+    return OK if argv[1].lower() == b"dict-resizing" and len(argv) == 3 else older(call, argv)
 
 
-def _debug_script(call: Call, argv: list[bytes], older: Handler) -> Reply:
+def _script(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     """DEBUG SCRIPT <LIST | sha>: log the source of scripts. Raises NOSCRIPT for an unknown one."""
     name, which = argv[1].lower(), argv[-1].lower()
-    if name == b"help" and len(argv) == 2:
-        return with_help(_LAST_LINE, _SCRIPT_HELP)(older)(call, argv)
     if name != b"script" or len(argv) != 3 or (which != b"list" and len(which) != _SHA_LENGTH):
         return older(call, argv)
     known = scripting_of(call.server).scripts.known
@@ -58,4 +54,5 @@ def _debug_script(call: Call, argv: list[bytes], older: Handler) -> Reply:
     return OK
 
 
-debug.since("7.4.0", "DEBUG", wrap=lambda older: partial(_debug_script, older=older))
+debug.since("7.4.0,valkey-8.0.0", "DEBUG", wrap=with_subcommands(_dict_resizing, _RESIZING_HELP))
+debug.since("7.4.0", "DEBUG", wrap=with_subcommands(_script, _SCRIPT_HELP))

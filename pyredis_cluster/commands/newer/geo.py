@@ -14,7 +14,7 @@ from pyredis_cluster.execution.keyspec import OW, UPDATE, VARIABLE_FLAGS
 from pyredis_cluster.execution.personality import reworded
 from pyredis_cluster.keyspace.geo_polygon import Polygon
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
-from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer_between
 from pyredis_cluster.protocol.reply import PlainDouble, Reply
 
@@ -51,7 +51,7 @@ def _naming_missing_member(handler: Handler) -> Handler:
         try:
             return handler(call, argv)
         except NoMemberError as error:
-            raise CommandError(b"ERR member %s does not exist" % error.member.partition(b"\0")[0]) from None
+            raise CommandError(b"ERR member %s does not exist" % c_string(error.member)) from None
 
     return run
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator
-from itertools import groupby
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.cluster_changes import parse_slot
@@ -20,6 +19,7 @@ from pyredis_cluster.execution.hot_keys import HotKeys, Metric, Options
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.protocol.slot_ranges import ranges_of, slots_in
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 if TYPE_CHECKING:
@@ -135,8 +135,7 @@ def _take_slots(call: Call, words: deque[bytes]) -> frozenset[int]:
 def _own_slots(call: Call) -> frozenset[int]:
     if call.server.cluster is None:
         return frozenset(range(SLOT_COUNT))
-    ranges = newer_node(call).shard_slots()
-    return frozenset(slot for first, last in ranges for slot in range(first, last + 1))
+    return frozenset(slots_in(newer_node(call).shard_slots()))
 
 
 @hot_keys.command(
@@ -220,9 +219,8 @@ def _report(call: Call, tracked: HotKeys) -> Iterator[tuple[str, Reply]]:
 
 def _ranges(slots: frozenset[int]) -> Iterator[list[int]]:
     """Runs of slots as `[first, last]`, and single ones as `[slot]`."""
-    for _, run in groupby(enumerate(sorted(slots)), lambda pair: pair[1] - pair[0]):
-        first, *rest = (slot for _, slot in run)
-        yield [first, *rest[-1:]]
+    for first, last in ranges_of(slots):
+        yield [first] if first == last else [first, last]
 
 
 def _totals(metric: Metric, options: Options) -> Iterator[tuple[str, int]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.commands.info_fields import Fields
@@ -49,8 +50,12 @@ def _expired_fields(server: ServerState) -> Fields:
     yield "expired_subkeys", server.keyspace.expired_fields
 
 
-@info.edit("Keyspace", "7.4.0")
-def _with_timed_hashes(server: ServerState, fields: Fields) -> Fields:
+def _with_timed_hashes(label: str, server: ServerState, fields: Fields) -> Fields:
+    """Add the number of hashes with expiring fields to the line of each database."""
     for name, counts in fields:
         database = cast("TimedDatabase", server.keyspace.databases[int(name.removeprefix("db"))])
-        yield name, f"{counts},subexpiry={database.count_timed()}"
+        yield name, f"{counts},{label}={database.count_timed()}"
+
+
+info.edit("Keyspace", "7.4.0")(partial(_with_timed_hashes, "subexpiry"))
+info.edit("Keyspace", "valkey-9.0.0")(partial(_with_timed_hashes, "keys_with_volatile_items"))

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from binascii import crc_hqx
-from functools import partial
 from hmac import compare_digest
 from typing import Final
 
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.commands.newer.debug import with_subcommands
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import Handler
-from pyredis_cluster.execution.help import with_help
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
 
 INTERNAL_USER: Final = b"internal connection"
 
-_BEFORE_HELP: Final = "    Enable or disable the reply buffer resize cron job"
 _HELP: Final = """
 INTERNAL_SECRET
     Return the CRC16 of the secret that the nodes of the cluster share.
@@ -51,8 +49,6 @@ def _debug(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     The checksum of the secret, or `OK`. `older` runs all other subcommands.
     """
     match [word.lower() for word in argv[1:]]:
-        case [b"help"]:
-            return with_help(_BEFORE_HELP, _HELP)(older)(call, argv)
         case [b"internal_secret"]:
             if call.server.cluster is None:
                 raise CommandError("ERR Internal secret is missing")
@@ -63,5 +59,5 @@ def _debug(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return older(call, argv)
 
 
-connection.since("8.0.0", "AUTH", wrap=lambda older: partial(_auth, older))
-connection.since("8.0.0", "DEBUG", wrap=lambda older: partial(_debug, older))
+connection.since("8.0.0", "AUTH", wrap=around(_auth))
+connection.since("8.0.0", "DEBUG", wrap=with_subcommands(_debug, _HELP))

@@ -58,7 +58,7 @@ def build_layers(vectors: Iterable[Sequence[float]], max_links: int) -> Generato
 
 
 def _signature(values: Sequence[float]) -> int:
-    """On which side of some planes through the origin a vector lies. Each compares two components."""
+    """A bit for each of some fixed planes through the origin, which tells on which side the vector lies."""
     numbers = list(values)
     rounds = min(_SIGNATURE_BITS // len(numbers) + 1, _MOST_BITS_PER_COMPONENT)
     sides = bytearray()

@@ -86,4 +86,4 @@ OPERATORS: Final[Mapping[bytes, Operator]] = {
 }
 
 BASIC_OPERATORS: Final[Mapping[bytes, Operator]] = {**OPERATORS, b"in": Operator(2, _in_array)}
-"""Those of Redis 8.0, where `in` finds no substrings."""
+"""The operators of Redis 8.0, where `in` finds no substrings."""

@@ -80,7 +80,7 @@ def replicate_or_leave(call: Call, argv: list[bytes]) -> Reply:
 def meet_at_valid_ports(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER MEET ip port [cluster-bus-port]
 
-    As before, but the error for a port that is out of range says so.
+    `OK`: the handshake has begun. Unlike Redis, Valkey has separate errors for ports that are out of range.
     """
     cluster_node(call)
     port = integer_or_none(argv[3])
@@ -97,7 +97,7 @@ def meet_at_valid_ports(call: Call, argv: list[bytes]) -> Reply:
 def failover(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER FAILOVER [FORCE] [TAKEOVER] [REPLICAID node-id]
 
-    As before. REPLICAID is only accepted from the primary, which names its successor so when it shuts down.
+    `OK`: the failover has begun. Only the primary may send REPLICAID, to name its successor at a shutdown.
     """
     node = cluster_node(call)
     options = set()

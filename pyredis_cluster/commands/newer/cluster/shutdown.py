@@ -24,7 +24,7 @@ server = Additions("server")
 def shutdown_of_node(call: Call, argv: list[bytes]) -> Reply:
     """SHUTDOWN [[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT]
 
-    As before. With SAFE, raises an error on a primary with slots, unless FORCE is given. With FAILOVER, a
+    No reply. With SAFE, raises an error on a primary with slots, unless FORCE is given. With FAILOVER, a
     replica that has all data takes over at once; that raises an error outside of a cluster.
     """
     words = [word.lower() for word in argv]

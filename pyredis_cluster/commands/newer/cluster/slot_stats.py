@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from pyredis_cluster.commands.cluster_changes import parse_slot
 from pyredis_cluster.commands.newer.cluster import newer_node
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import (
     LOADING,
@@ -83,4 +81,4 @@ def _resetstat(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return older(call, argv)
 
 
-cluster.since(_SINCE, "CONFIG RESETSTAT", wrap=lambda older: partial(_resetstat, older))
+cluster.since(_SINCE, "CONFIG RESETSTAT", wrap=around(_resetstat))

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.newer.info_additions import InfoAdditions
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import (
     LOADING,
@@ -51,6 +50,7 @@ info = InfoAdditions()
 
 
 def _views_first(older: Handler, call: Call, argv: list[bytes]) -> Reply:
+    """CLUSTER HELP with the subcommands in `_LISTED_FIRST` at the top."""
     header, *lines = older(call, argv)
     first: list[Status] = []
     rest: list[Status] = []
@@ -66,10 +66,10 @@ def _with_primaries(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return [Status(text.replace(b"master and", b"primary and")) for text in texts]
 
 
-cluster.since("7.4.0,valkey-8.0.0", "CLUSTER HELP", wrap=lambda older: partial(_views_first, older))
+cluster.since("7.4.0,valkey-8.0.0", "CLUSTER HELP", wrap=around(_views_first))
 cluster.since("8.2.0,valkey-8.0.0", "CLUSTER HELP", wrap=with_help(_END_OF_SLOTS, _SLOT_STATS))
 cluster.since("8.4.0", "CLUSTER HELP", wrap=with_help(_END_OF_LINKS, _MIGRATION))
-cluster.since("valkey-8.0.0", "CLUSTER HELP", wrap=lambda older: partial(_with_primaries, older))
+cluster.since("valkey-8.0.0", "CLUSTER HELP", wrap=around(_with_primaries))
 cluster.since("valkey-9.0.0", "CLUSTER HELP", wrap=with_help(_END_OF_LINKS, _MIGRATESLOTS))
 
 cluster.since(

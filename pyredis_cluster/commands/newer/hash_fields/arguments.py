@@ -13,7 +13,7 @@ from pyredis_cluster.commands.expire_options import GETEX_OPTIONS, KEEPTTL, PERS
 from pyredis_cluster.commands.expiry import CONDITIONS
 from pyredis_cluster.commands.newer.write_options import FNX, FXX, Options
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.protocol.errors import CommandError, invalid_expire_time, wrong_arity
+from pyredis_cluster.protocol.errors import CommandError, c_string, invalid_expire_time, wrong_arity
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
 
 FIELDS_SYNTAX: Final = "FIELDS (numfields:integer field ...)"
@@ -196,4 +196,4 @@ def _take_option(call: Call, request: Request, at: int, command: str) -> int:
 
 
 def _unknown(word: bytes) -> CommandError:
-    return CommandError(b"ERR unknown argument: " + word.partition(b"\0")[0])
+    return CommandError(b"ERR unknown argument: " + c_string(word))

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.newer.info_additions import InfoAdditions
 from pyredis_cluster.commands.newer.migration.shared import FLAGS, REDIS, figure, migrations_of
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import WRITE, Category, Handler
 from pyredis_cluster.execution.trimming import trim_slots
@@ -130,7 +129,7 @@ def _cluster_info(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return Verbatim(older(call, argv).text + added.encode())
 
 
-cluster.since(REDIS, "CLUSTER INFO", wrap=lambda older: partial(_cluster_info, older))
+cluster.since(REDIS, "CLUSTER INFO", wrap=around(_cluster_info))
 
 
 @info.after("mem_clients_normal", REDIS)

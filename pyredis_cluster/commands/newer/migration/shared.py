@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.cluster import cluster_node
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import ADMIN, NO_ASYNC_LOADING, STALE, Handler, Wrap
 from pyredis_cluster.protocol.numbers import integer_or_none
@@ -51,7 +50,7 @@ def _hiding(correct: Callable[[HiddenSlots, Reply], Reply]) -> Wrap:
         reply, hidden = older(call, argv), call.keyspace.hidden
         return reply if hidden is None else correct(hidden, reply)
 
-    return lambda older: partial(run, older)
+    return around(run)
 
 
 def _visible_keys(hidden: HiddenSlots, keys: Reply) -> Reply:
@@ -88,11 +87,11 @@ def _randomkey(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return None
 
 
-cluster.since(_BOTH, "CLUSTER SETSLOT", wrap=lambda older: partial(_setslot, older))
+cluster.since(_BOTH, "CLUSTER SETSLOT", wrap=around(_setslot))
 cluster.since(_BOTH, "KEYS", wrap=_hiding(_visible_keys))
 cluster.since(_BOTH, "SCAN", wrap=_hiding(_visible_page))
-cluster.since(_BOTH, "DBSIZE", wrap=lambda older: partial(_dbsize, older))
-cluster.since(_BOTH, "RANDOMKEY", wrap=lambda older: partial(_randomkey, older))
+cluster.since(_BOTH, "DBSIZE", wrap=around(_dbsize))
+cluster.since(_BOTH, "RANDOMKEY", wrap=around(_randomkey))
 # Valkey shows the keys of a hidden slot to a client that asks for this very slot.
 cluster.since(REDIS, "CLUSTER GETKEYSINSLOT", wrap=_hiding(_visible_keys))
-cluster.since(REDIS, "CLUSTER COUNTKEYSINSLOT", wrap=lambda older: partial(_countkeysinslot, older))
+cluster.since(REDIS, "CLUSTER COUNTKEYSINSLOT", wrap=around(_countkeysinslot))

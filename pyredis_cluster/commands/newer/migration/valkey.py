@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.info_fields import Fields
+from pyredis_cluster.commands.newer.debug import with_subcommands
 from pyredis_cluster.commands.newer.info_additions import InfoAdditions
 from pyredis_cluster.commands.newer.migration.shared import FLAGS, VALKEY, figure, migrations_of
-from pyredis_cluster.execution.additions import Additions
+from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import MAY_REPLICATE, Handler
-from pyredis_cluster.execution.help import with_help
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import OK, Reply
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
 cluster = Additions("cluster")
 info = InfoAdditions()
 
-_BEFORE_HELP: Final = "    Enable or disable the reply buffer resize cron job"
 _HELP: Final = """
 SLOTMIGRATION PREVENT-PAUSE <0|1>
     With 1, the source of a slot migration waits before it pauses writes.
@@ -114,8 +112,6 @@ def _debug(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     `OK`. `older` runs all other subcommands.
     """
     match [word.lower() for word in argv[1:]]:
-        case [b"help"]:
-            return with_help(_BEFORE_HELP, _HELP)(older)(call, argv)
         case [b"slotmigration", b"prevent-pause", on]:
             migrations_of(call).prevents_pause = bool(integer_or_none(on))
         case [b"slotmigration", b"prevent-failover", on]:
@@ -125,8 +121,8 @@ def _debug(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     return OK
 
 
-cluster.since(VALKEY, "CLUSTER FLUSHSLOT", wrap=lambda older: partial(_flushslot, older))
-cluster.since(VALKEY, "DEBUG", wrap=lambda older: partial(_debug, older))
+cluster.since(VALKEY, "CLUSTER FLUSHSLOT", wrap=around(_flushslot))
+cluster.since(VALKEY, "DEBUG", wrap=with_subcommands(_debug, _HELP))
 
 
 @info.after("mem_cluster_links", VALKEY)

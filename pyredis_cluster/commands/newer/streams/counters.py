@@ -19,6 +19,7 @@ streams = Additions("stream")
 
 
 def _has_gap_from(stream: Stream, start: StreamId) -> bool:
+    """Whether the stream has entries, and one with the id `start` or a higher one was deleted."""
     return bool(stream.length) and stream.max_deleted_id != MIN_ID and start <= stream.max_deleted_id
 
 

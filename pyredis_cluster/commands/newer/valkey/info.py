@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.newer.info_additions import InfoAdditions
@@ -13,7 +13,6 @@ from pyredis_cluster.version import FORKED_RELEASE
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
-    from pyredis_cluster.keyspace.field_expiry import TimedDatabase
 
 info = InfoAdditions()
 
@@ -84,13 +83,6 @@ def _expired_fields(server: ServerState) -> Fields:
 def _stale_hashes(server: ServerState) -> Fields:
     # Valkey estimates this from samples. This server takes none: it expires fields in order of time.
     yield "expired_keys_with_volatile_items_stale_perc", "0.00"
-
-
-@info.edit("Keyspace", "valkey-9.0.0")
-def _with_timed_hashes(server: ServerState, fields: Fields) -> Fields:
-    for name, counts in fields:
-        database = cast("TimedDatabase", server.keyspace.databases[int(name.removeprefix("db"))])
-        yield name, f"{counts},keys_with_volatile_items={database.count_timed()}"
 
 
 @info.edit("Stats", "valkey-9.1.0")

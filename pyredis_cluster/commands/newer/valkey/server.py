@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from pyredis_cluster.commands.newer.memory import with_zeros
 from pyredis_cluster.commands.persistence import bgsave, persistence_of
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.command import Handler, Wrap
+from pyredis_cluster.execution.command import Handler
 from pyredis_cluster.execution.valkey.wording import poses_as_redis, shown_name
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply, Status, Verbatim
@@ -72,31 +73,12 @@ def _signed_by_valkey(lolwut: Handler) -> Handler:
     return run
 
 
-def _with_empty_buffers(after: str, *names: str) -> Wrap:
-    """Make a wrapper for MEMORY STATS that adds the sizes of buffers which this server does not have."""
-
-    def wrap(handler: Handler) -> Handler:
-        def run(call: Call, argv: list[bytes]) -> Reply:
-            shown: dict[str, Reply] = {}
-            for name, value in handler(call, argv).items():
-                shown[name] = value
-                if name == after:
-                    shown |= dict.fromkeys(names, 0)
-            return shown
-
-        return run
-
-    return wrap
-
-
 server.since("valkey-8.0.0", "ACL LOAD", "ACL SAVE", "CONFIG SET", "WAIT", wrap=_with_worded_errors)
 server.since("valkey-8.0.0", "LATENCY DOCTOR", "MEMORY DOCTOR", wrap=_with_worded_report)
 server.since("valkey-9.0.0", "LOLWUT", wrap=_signed_by_valkey)
 server.since(
     "valkey-9.0.0",
     "MEMORY STATS",
-    wrap=_with_empty_buffers("cluster.links", "cluster.slot_import", "cluster.slot_export"),
+    wrap=with_zeros("cluster.links", "cluster.slot_import", "cluster.slot_export"),
 )
-server.since(
-    "valkey-9.1.0", "MEMORY STATS", wrap=_with_empty_buffers("replication.backlog", "replicas.repl.buffer")
-)
+server.since("valkey-9.1.0", "MEMORY STATS", wrap=with_zeros("replication.backlog", "replicas.repl.buffer"))

@@ -20,7 +20,7 @@ from pyredis_cluster.keyspace.types.vector_set import VectorSet
 from pyredis_cluster.keyspace.vectors import float32
 from pyredis_cluster.keyspace.vectors.filter import Filter, FilterSyntaxError
 from pyredis_cluster.keyspace.vectors.quantization import MAX_DISTANCE, similarity
-from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.errors import CommandError, c_string
 from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_between
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import Version, has
@@ -133,7 +133,7 @@ def _epsilon(word: bytes) -> float:
 
 
 def _filter(word: bytes, *, is_basic: bool) -> Filter:
-    text = word.partition(b"\0")[0]
+    text = c_string(word)
     try:
         return Filter(text, is_basic=is_basic)
     except FilterSyntaxError as error:

@@ -1,4 +1,4 @@
-"""Passes what arrives on the link of a migration to its job, and runs the commands with the keys."""
+"""Reads the link of a migration: passes SYNCSLOTS messages to the job, and runs the source's commands."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class Channel:
         self._session.leave()
 
     def read(self) -> None:
-        """Process the next thing that has happened to the link. An import waits while writes are paused."""
+        """Process one piece of input, or the link's opening or loss. Imports wait during a write pause."""
         job, link, state = self._job, self.link, self._state
         if link.addresses is not None and not self._session.address:
             self._connected(*link.addresses)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Link(NoConnection, asyncio.Protocol):
-    """Stores what happens to the connection and calls `wake`, since the server may be frozen or paused."""
+    """Only buffers input and connection state, then calls `wake`: the server may be frozen or paused."""
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
