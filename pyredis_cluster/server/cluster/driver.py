@@ -233,11 +233,14 @@ class ClusterDriver(Cluster):
                 return
             self._log.warning("Fatal: can't update cluster config file.")
             self.bus.close()
-            # No client may get the reply to a change that was not saved.
-            for session in list(self._state.sessions.values()):
-                session.close(after_flush=False)
-            if self._is_started:
-                self._fail()
+            self._before_replies(self._stop_unsaved)
+
+    def _stop_unsaved(self) -> None:
+        """Drop all clients with their collected replies, which may confirm an unsaved change, and stop."""
+        for session in list(self._state.sessions.values()):
+            session.close(after_flush=False)
+        if self._is_started:
+            self._fail()
 
     def _forward(self, channel: bytes, message: bytes, sharded: bool) -> None:
         # `publish` only queues the message. It is sent after the current batch of requests.
