@@ -50,7 +50,7 @@ def info(call: Call, argv: list[bytes]) -> Reply:
     if "sentinel" in wanted:
         sections.append(("Sentinel", _fields(call)))
     if server.version > DEFAULT:
-        from pyredis_cluster.commands.newer.info import extended
+        from pyredis_cluster.commands.newer.info.command import extended
 
         sections = extended(server, sections)
     return text_of(sections)

@@ -4,7 +4,7 @@ import pytest
 
 from pyredis_cluster import Cluster
 from pyredis_cluster.cli.texts import version_line
-from pyredis_cluster.commands.newer import key_sizes
+from pyredis_cluster.commands.newer.info import key_sizes
 from pyredis_cluster.config.command_line import parse_command_line
 from pyredis_cluster.config.loader import ConfigFileError, load_text
 from pyredis_cluster.execution import hot_keys

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.commands.cluster_changes import parse_slot
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.newer.cluster import newer_node
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.config.kinds import INT_MAX
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call

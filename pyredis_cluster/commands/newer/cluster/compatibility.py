@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.commands.info_fields import Fields
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.commands.newer.sort import leaves_slot
 from pyredis_cluster.execution.gate import key_positions
 from pyredis_cluster.protocol.errors import CommandError

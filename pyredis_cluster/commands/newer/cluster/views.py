@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info_fields import Fields
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import (

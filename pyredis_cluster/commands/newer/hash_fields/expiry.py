@@ -25,7 +25,7 @@ from pyredis_cluster.commands.newer.hash_fields.changes import (
     set_times,
     shown_times,
 )
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.config.events import NOTIFY_HASH
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call

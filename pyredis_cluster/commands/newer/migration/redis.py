@@ -6,12 +6,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.info_fields import Fields
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.commands.newer.migration.shared import FLAGS, REDIS, figure, migrations_of
 from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import WRITE, Category, Handler
-from pyredis_cluster.execution.trimming import trim_slots
+from pyredis_cluster.execution.slot_trimming import trim_slots
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import OK, Reply, Verbatim

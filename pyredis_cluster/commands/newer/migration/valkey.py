@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.newer.debug import with_subcommands
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.commands.newer.migration.shared import FLAGS, VALKEY, figure, migrations_of
 from pyredis_cluster.execution.additions import Additions, around
 from pyredis_cluster.execution.call import Call

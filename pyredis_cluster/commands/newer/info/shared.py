@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.commands.info_fields import Fields
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.execution.pubsub import is_subscribed
 
 if TYPE_CHECKING:

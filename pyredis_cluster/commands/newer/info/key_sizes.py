@@ -14,7 +14,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info_fields import Fields
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions
 from pyredis_cluster.execution.memory_report import key_bytes
 
 if TYPE_CHECKING:

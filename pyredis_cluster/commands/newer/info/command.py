@@ -1,4 +1,4 @@
-"""INFO of the versions after the default one, with all that the modules of this package add to it."""
+"""INFO of the versions after the default one, with all that the modules of `newer` add to it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyredis_cluster.commands.info import text_of, wanted_names
 from pyredis_cluster.commands.info_fields import Fields
 from pyredis_cluster.commands.info_sections import SECTIONS
 from pyredis_cluster.commands.newer import declared
-from pyredis_cluster.commands.newer.info_additions import InfoAdditions, Layout, layout_of
+from pyredis_cluster.commands.newer.info.additions import InfoAdditions, Layout, layout_of
 from pyredis_cluster.execution.additions import Additions
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.protocol.reply import Reply, Verbatim
