@@ -73,6 +73,9 @@ def test_transcripts(
                     f"{section.name}, line {step.line}: {shorten(step.text, 200)}\n"
                     f"    real: {show(real)}\n    ours: {show(ours)}"
                 )
+    if (version, group) == ("6.2", "scripting"):
+        # The real 6.2.14 does not survive a second run of this group. It is started again when needed.
+        servers.real.stop()
     unneeded = [f"{each}: equal, but listed in {DIFFERENCES.name}" for each in sorted(expected - found)]
     if unknown or unneeded:
         listed = "\n  ".join(unknown + unneeded)
