@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -22,6 +23,7 @@ _LONGEST: Final = frozenset(
         "test_cluster_life_mixed.py",
         "test_tutorial_sentinels.py",
         "test_nemesis.py",
+        "test_cluster_newer_mixed.py",
     )
 )
 """These files take longest. They run first, so that no worker is left alone with one at the end."""
@@ -87,6 +89,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("long")])
         items[:] = [item for item in items if not item.get_closest_marker("long")]
     items.sort(key=lambda item: item.path.name not in _LONGEST)
+
+
+def pytest_collection_finish() -> None:
+    """Hide the collected tests from the garbage collector, whose pauses would make servers miss timeouts."""
+    gc.collect()
+    gc.freeze()
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:

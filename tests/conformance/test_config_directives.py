@@ -69,6 +69,7 @@ NOT_TRIED = {
     "tls-cluster",
     "tls-replication",
     "redis-version",  # only in our server; for developers, so CONFIG GET * hides it
+    "valkey-version",
     "maint-notifications",  # only in our server; CONFIG GET * hides it
     "enable-fault-command",  # only in our server; CONFIG GET * hides it
     "cluster-announce-to-clients",  # only in our server; CONFIG GET * hides it

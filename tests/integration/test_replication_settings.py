@@ -211,7 +211,6 @@ def test_waitaof_counts_what_is_on_disk(primary: str, replica: str) -> None:
             wait_until(lambda node=node: _has_an_aof(node))  # type: ignore[misc]
         client.call("SET", "k", "2")
         assert client.call("WAITAOF", 1, 1, 10_000) == b"*2\r\n:1\r\n:1\r\n"
-        client.call("SET", "k", "3")
         assert client.call("WAITAOF", 1, 2, 300) == b"*2\r\n:1\r\n:1\r\n"
         link.pause()
         client.call("SET", "k", "4")

@@ -184,17 +184,15 @@ def test_what_migrate_fails_for_else_ends_the_move() -> None:
 def test_an_owner_is_made_in_one_transaction() -> None:
     moving = Moving()
     executor = Executor(moving.fake.environment, moving.fake.live, MoveOptions())
-    moving.source.replies["EXEC"] = [
-        [ReplyError("", "ERR Slot 9 is already unassigned"), b"OK", b"OK", b"OK"]
-    ]
+    moving.source.replies["EXEC"] = [[ReplyError("", "ERR Slot 9 is already unassigned"), b"OK", b"OK"]]
     executor.run([Say(Tone.INFO, "hello"), TakeSlot(moving.one, 9, closes=True)])
     assert [text.partition(" ")[2] for text in moving.fake.sent] == [
         "MULTI",
         "CLUSTER DELSLOTS 9",
         "CLUSTER ADDSLOTS 9",
-        "CLUSTER SETSLOT 9 STABLE",
         "CLUSTER BUMPEPOCH",
         "EXEC",
+        "CLUSTER SETSLOT 9 STABLE",
     ]
     assert 9 in moving.one.slots
     assert moving.fake.console.text == "hello\n"

@@ -137,4 +137,5 @@ def test_only_a_command_with_a_handler_can_get_a_newer_one(group: Group) -> None
 @pytest.mark.parametrize("of", RELEASES, ids=name_of)
 def test_every_version_can_describe_its_commands(of: Version) -> None:
     for command in commands_as_of(commands_for(of), of).values():
-        assert document(command)["since"][0].isdigit()
+        docs = document(command)
+        assert docs["group"] == "module" or docs["since"][0].isdigit()

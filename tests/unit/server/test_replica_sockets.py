@@ -53,6 +53,7 @@ async def test_everything_arrives_in_order_whatever_the_pace(
             repl_diskless_sync=diskless,
             repl_diskless_sync_delay=0,
             repl_backlog_size="64kb",
+            repl_ping_replica_period=3600,
             rdbcompression=False,
             enable_debug_command=True,
         ) as server,

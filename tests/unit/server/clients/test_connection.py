@@ -234,7 +234,7 @@ class TestClientsThatDoNotRead:
             assert line.endswith(" scheduled to be closed ASAP for overcoming of output buffer limits.")
 
     async def test_soft_limit_counts_seconds(self, use_epoll: bool) -> None:
-        limit = "pubsub 0 500000 1"
+        limit = "pubsub 0 500000 60"
         async with (
             serving(use_epoll=use_epoll, client_output_buffer_limit=limit, hz=100) as server,
             peer(server, limit_bytes=1) as client,
@@ -249,8 +249,8 @@ class TestClientsThatDoNotRead:
             server.clients.output_limits.check_all(now_ms)
             assert connection.session is not None
             assert not connection.session.is_closing
-            server.state.keyspace.now_ms = now_ms + 2000
-            server.clients.output_limits.check_all(now_ms + 2000)
+            server.state.keyspace.now_ms = now_ms + 61_000
+            server.clients.output_limits.check_all(now_ms + 61_000)
             assert connection.session.is_closing
 
     async def test_one_reply_above_the_hard_limit(self, use_epoll: bool) -> None:
