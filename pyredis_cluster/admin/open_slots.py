@@ -59,7 +59,7 @@ class FixPlan:
 
 
 def most_keys(holdings: Sequence[Holding]) -> Node:
-    """The node with the most keys, or the first of several. Precondition: `holdings` is not empty."""
+    """The node with the most keys; the first one in case of a tie. Precondition: `holdings` is not empty."""
     return max(holdings, key=lambda held: held.key_count).node
 
 

@@ -120,7 +120,7 @@ def _flowed(facts: Iterable[Span], width: int) -> list[Line]:
 
 
 def _slot_bar(status: Status, marks: dict[str, Span], width: int) -> list[Line]:
-    """A bar with letters for the owners of the slots, and below it the slots at which the owner changes."""
+    """Two lines: a bar that shows slot owners as letters, and the slot numbers where the owner changes."""
     owners: list[str | None] = [None] * SLOT_COUNT
     for member in status.members:
         for slot in member.node.slots:

@@ -48,7 +48,7 @@ class Node:
 
     @property
     def is_lost(self) -> bool:
-        """Whether the cluster considers the node as failed, or does not know its address."""
+        """Whether the cluster has marked the node as failed, or does not know its address."""
         return "fail" in self.flags or "noaddr" in self.flags
 
     def close(self, slot: int) -> None:

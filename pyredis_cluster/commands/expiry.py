@@ -40,7 +40,7 @@ def expire(call: Call, argv: list[bytes]) -> Reply:
     """EXPIRE key seconds [NX | XX | GT | LT]
 
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
-    deletes the key. Raises an error if the time is no integer or too large.
+    deletes the key. Raises an error if the time is not an integer or is too large.
     """
     return set_expiry(call, argv, "expire", unit_ms=1000, origin_ms=call.now_ms)
 
@@ -59,7 +59,7 @@ def pexpire(call: Call, argv: list[bytes]) -> Reply:
     """PEXPIRE key milliseconds [NX | XX | GT | LT]
 
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
-    deletes the key. Raises an error if the time is no integer or too large.
+    deletes the key. Raises an error if the time is not an integer or is too large.
     """
     return set_expiry(call, argv, "pexpire", unit_ms=1, origin_ms=call.now_ms)
 
@@ -78,7 +78,7 @@ def expireat(call: Call, argv: list[bytes]) -> Reply:
     """EXPIREAT key unix-time-seconds [NX | XX | GT | LT]
 
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
-    deletes the key. Raises an error if the time is no integer or too large.
+    deletes the key. Raises an error if the time is not an integer or is too large.
     """
     return set_expiry(call, argv, "expireat", unit_ms=1000, origin_ms=0)
 
@@ -97,7 +97,7 @@ def pexpireat(call: Call, argv: list[bytes]) -> Reply:
     """PEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT]
 
     1 if the expiry time was set; 0 if the key does not exist or the condition is not met. A time in the past
-    deletes the key. Raises an error if the time is no integer or too large.
+    deletes the key. Raises an error if the time is not an integer or is too large.
     """
     return set_expiry(call, argv, "pexpireat", unit_ms=1, origin_ms=0)
 

@@ -61,7 +61,7 @@ def randomkey(call: Call, argv: list[bytes]) -> Reply:
         if not db.values:
             return None
     # All keys tried so far have expired. If the last one still exists, this server does not delete expired
-    # keys, for example as a replica. It may have no others, so return that key instead of searching on.
+    # keys (a replica, for example). Every key may be expired, so return this one to avoid an endless search.
     return key if key in db.values else randomkey(call, argv)
 
 

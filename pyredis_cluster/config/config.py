@@ -199,7 +199,7 @@ class Config:
 
     @property
     def replication_port(self) -> int:
-        """The port that primaries and sentinels are told: `tls-port` where replication uses TLS."""
+        """The port announced to primaries and sentinels: `tls-port` if replication uses TLS."""
         tls_port = self.integer("tls-port") if self.flag("tls-replication") else 0
         return tls_port or self.integer("port")
 

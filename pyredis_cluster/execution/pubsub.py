@@ -35,7 +35,7 @@ class PubSub:
         """Called for every PUBLISH and SPUBLISH of a client, to forward it to other nodes."""
 
     def subscribe(self, session: Session, channel: bytes) -> bool:
-        """Subscribe to a channel. Returns whether the session was not subscribed to it yet."""
+        """Subscribe to a channel. Returns whether the subscription is new."""
         return _add(self.channels, session.channels, session, channel)
 
     def unsubscribe(self, session: Session, channel: bytes) -> bool:
@@ -58,7 +58,7 @@ class PubSub:
         return removed
 
     def ssubscribe(self, session: Session, channel: bytes) -> bool:
-        """Subscribe to a shard channel. Returns whether the session was not subscribed to it yet."""
+        """Subscribe to a shard channel. Returns whether the subscription is new."""
         self._slot_channels.setdefault(key_slot(channel), {})[channel] = None
         return _add(self.shard_channels, session.shard_channels, session, channel)
 

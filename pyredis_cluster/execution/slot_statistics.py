@@ -118,7 +118,10 @@ class SlotStatistics:
         return next((key_slot(argv[position]) for position in key_positions(entry, argv)), None)
 
     def _replicated_bytes(self, session: Session, argv: list[bytes]) -> int:
-        """The bytes that all replicas get for the request that has just run; as in Redis, 0 after a wait."""
+        """The number of bytes replicated for the request that has just run, summed over all replicas.
+
+        As in Redis, this is 0 for a request that was blocked and then retried.
+        """
         replicas, propagation = self._server.replicas, self._server.propagation
         if not replicas or session.retrying:
             return 0

@@ -181,7 +181,7 @@ class Node:
 
     @property
     def is_up(self) -> bool:
-        """Whether the server runs. A paused server runs."""
+        """Whether the server is running. A paused server counts as running."""
         return self._server is not None and not self._server.stopped.is_set()
 
     @property

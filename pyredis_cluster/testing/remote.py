@@ -193,7 +193,7 @@ class RemoteHosted(Generic[_NodeT]):
 
     @property
     def behind(self) -> tuple[Hosted[Any], LoopThread]:
-        """The servers themselves, and the thread in which they run."""
+        """The group of servers that this object wraps, and the thread that runs their event loop."""
         return self._hosted, self._thread
 
     @property

@@ -62,7 +62,7 @@ class Notifier:
         self._missed_moving.pop(session, None)
 
     def forget_history(self) -> None:
-        """Repeat none of the past notifications to new subscribers."""
+        """Discard past notifications, so that they are not replayed to new subscribers."""
         self._last_completion = None
         self._missed_moving.clear()
 

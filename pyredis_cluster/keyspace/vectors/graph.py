@@ -92,7 +92,11 @@ def _layer(members: list[int], signatures: list[int], limit: int) -> Generator[N
 
 
 def _ordered(members: list[int], signatures: list[int], variant: int) -> Generator[None, None, list[int]]:
-    """Sort members by which of two pivots is closer, then sort each half in the same way."""
+    """Order `members` so that similar vectors tend to be near each other. Yields between steps.
+
+    Sorts them by which of two pivots has the closer signature, then sorts each half in the same way.
+    `variant` selects the pivots.
+    """
     if len(members) <= _WINDOW:
         return members
     half = len(members) // 2

@@ -1,4 +1,6 @@
-"""Reads and writes the end of a stream in form 4: its producers and their recent messages.
+"""Reads and writes the idempotent producers of a stream and their recent messages.
+
+They are the last part of a stream of RDB type 26 (form 4):
 
     duration in seconds, maximum number of messages per producer
     number of producers, each:

@@ -44,7 +44,7 @@ class NewerConnection(ClientConnection):
         )
 
     def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received data. The first data tells that a TLS handshake is over."""
+        """Called by asyncio with received data. With TLS, the first call means the handshake is complete."""
         session = self.session
         if session is not None:
             if not session.net_input_bytes and session.uses_tls:

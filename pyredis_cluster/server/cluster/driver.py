@@ -161,7 +161,10 @@ class ClusterDriver(Cluster):
         return self.bus.is_closed or self.core.is_up_to_date()
 
     def save_rest(self) -> None:
-        """Before a shutdown, save delayed changes of nodes.conf, and remove its padding."""
+        """Before a shutdown, save pending changes to nodes.conf.
+
+        This also removes the spaces that pad the file for faster saves during slot migrations.
+        """
         if (self.core.has_unsaved or not self._file.is_plain) and not self.bus.is_closed:
             self.save_config()
 

@@ -74,7 +74,7 @@ class NodesFile:
         raise NodesFileError(f"Loading the cluster node config from {self._name}: {reason}")
 
     def prepare(self, text: str, *, fsync: bool) -> None:
-        """Set the content for `write_prepared`. It is synced if any call since the last write said so."""
+        """Set the text for `write_prepared`. It is synced if any call since the last write set `fsync`."""
         self._prepared = text
         self._must_sync |= fsync
 

@@ -59,7 +59,7 @@ class LocalCluster:
         try:
             return self._write_nodes_conf(self._nodes_conf(), where_empty=True)
         except OSError:
-            # Ignore the error here, because the start of the server will report it.
+            # Ignore the error here, because the server will report it when it starts.
             return False
 
     def _write_nodes_conf(self, texts: Sequence[str], *, where_empty: bool = False) -> bool:

@@ -84,7 +84,7 @@ class UnbegunTransport(Protocol):
 
 
 class LocalAccepting:
-    """A listener without socket. While it is paused, connections wait to be accepted.
+    """An in-process listener that uses no socket. While it is paused, connections wait to be accepted.
 
     It is registered in `places` under its `name` until it is closed.
     """

@@ -94,8 +94,9 @@ class ReplicaWatch:
             self._log.notice(f"Replication backlog freed after {ttl_s} seconds without connected replicas.")
 
     def count_good(self) -> None:
-        """Count the replicas with a small lag, and refuse writes if they are fewer than
-        `min-replicas-to-write`.
+        """Count the replicas whose lag is within `min-replicas-max-lag`.
+
+        A primary refuses writes while the count is below `min-replicas-to-write`.
         """
         wanted = self._config.integer("min-replicas-to-write")
         max_lag_s = self._config.integer("min-replicas-max-lag")

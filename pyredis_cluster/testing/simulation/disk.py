@@ -74,7 +74,7 @@ class SimulatedDisk:
         self.is_in_use = False
 
     def begin_process(self) -> None:
-        """Let a new process use the disk."""
+        """Mark the disk as in use when a simulated server starts. Until then, writes raise OSError."""
         self.is_in_use = True
 
     def finish_syncs(self) -> None:

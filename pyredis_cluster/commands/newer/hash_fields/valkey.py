@@ -203,7 +203,7 @@ def _parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
 
 
 def _with_checked_keyword(handler: Handler) -> Handler:
-    """Wrap a command that has FIELDS after its key. Valkey 9.0 accepts any word there."""
+    """Wrap `handler` to raise a syntax error unless FIELDS follows the key. Valkey 9.0 lacks this check."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         if argv[2].lower() != b"fields":
