@@ -40,7 +40,7 @@ class Console(Protocol):
         """Print a line to standard error."""
 
     def read_line(self) -> str:
-        """Read a line that the user types, without its end. Raises UsageError at the end of the input."""
+        """Read a line that the user types, without the newline. Raises UsageError at the end of input."""
 
     def progress(self, label: str, total: int) -> AbstractContextManager[Progress]:
         """Show, during a with-block, how many of `total` items are finished."""

@@ -248,7 +248,7 @@ class _Loader:
                 raise ConfigFileError(str(error), line) from None
 
     def take_defaults(self, lines: bytes) -> None:
-        """Apply lines with defaults. Later lines of the same directive always replace them."""
+        """Apply redis.conf lines as defaults: a later line replaces their value instead of adding to it."""
         self.take(_lines(lines, "the defaults", 1))
         self._seen.clear()
 

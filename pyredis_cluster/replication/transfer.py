@@ -18,7 +18,7 @@ _LINE_MAX_BYTES: Final = 1024
 
 
 class TransferError(Exception):
-    """The primary sends no data set. The message is the line for the log."""
+    """The primary sent an error or invalid data instead of a data set. The message is for the log."""
 
 
 class Transfer:

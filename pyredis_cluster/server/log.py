@@ -43,7 +43,7 @@ class SystemLogger(Protocol):
 
 
 class Log:
-    """The log of one server. Errors of writing are ignored, as in Redis."""
+    """The log of one server. Write errors are ignored, as in Redis."""
 
     def __init__(self, clock: Clock, write: Write, *, role: str = "C") -> None:
         """`write` is called with each log line, unless `to_file` has chosen a file."""

@@ -46,7 +46,7 @@ class MovableTime(Protocol):
 
 
 class Clock:
-    """The clock that the servers of a test go by, for expiry, timeouts and elections.
+    """The clock that the servers of a test use for expiry, timeouts and elections.
 
     The test itself and its clients keep the real time.
     """

@@ -156,7 +156,7 @@ class MovableLoop:
         return self._standing_s is not None or self._offset_s != 0
 
     def stand_still(self) -> None:
-        """Stop time until `go_on`. Raises RuntimeError while a test moves time."""
+        """Stop the clock until `go_on`. Raises RuntimeError while the clock is being advanced."""
         self._check_unmoved()
         if self._standing_s is None:
             self._begin_ns = self.unix_ns() - int(self.time() * 1e9)
@@ -164,7 +164,7 @@ class MovableLoop:
             self._wake_when_due()
 
     def go_on(self) -> None:
-        """Let time pass again. Raises RuntimeError while a test moves time."""
+        """Restart the clock after `stand_still`. Raises RuntimeError while the clock is being advanced."""
         self._check_unmoved()
         if self._standing_s is not None:
             self._offset_ns = self.unix_ns() - time.time_ns()

@@ -45,7 +45,7 @@ def _shortened(reply: Reply) -> Reply:
 
 
 def _naming_missing_member(handler: Handler) -> Handler:
-    """Wrap a search around a member, so that the error names the member if it is missing."""
+    """Wrap a geo search handler, so that the error for a missing centre member includes its name."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         try:

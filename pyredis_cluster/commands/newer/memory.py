@@ -1,4 +1,4 @@
-"""Changes to MEMORY."""
+"""The fields that versions after 7.2 add to MEMORY STATS."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks whether the servers of a new group are ready for clients, and makes them ready sooner."""
+"""Checks whether the servers of a new group are ready for clients, and speeds up their start."""
 
 from __future__ import annotations
 

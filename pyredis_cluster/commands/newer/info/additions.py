@@ -69,7 +69,7 @@ class InfoAdditions:
         self.steps: list[tuple[str, Callable[[Layout], None]]] = []
 
     def after(self, name: str, since: str) -> Callable[[NewFields], NewFields]:
-        """Declare fields that follow the field `name`, from the releases in `since` on."""
+        """Decorator: insert a function's INFO fields after the field `name`, in versions from `since` on."""
         return self._declare(since, lambda layout, new: layout.following.setdefault(name, []).append(new))
 
     def zeros(self, name: str, since: str, *names: str) -> None:

@@ -29,7 +29,7 @@ def info_(call: Call, argv: list[bytes]) -> Reply:
 
 
 def newer_sections(server: ServerState, wanted: set[str]) -> list[tuple[str, Fields]]:
-    """Title and fields of the sections that `wanted` names in lower case, directly or by a group."""
+    """Title and fields of each requested INFO section. `wanted` has lower-case section or group names."""
     layout = _layout(server.version)
     facts = server.host.information()
 

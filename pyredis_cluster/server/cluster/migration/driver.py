@@ -155,7 +155,7 @@ class MigrationDriver(SlotMigrations):
         for job in list(self._outflows):
             job.review()
             if job.outcome is Outcome.SUCCESS:
-                # Delete the keys now, or the node would do it as for any lost slot, with an event for each.
+                # Delete the migrated keys now. The usual clean-up of lost slots sends an event for each key.
                 self._carry_out(job)
         if self.migrations.jobs:
             self._wake()
