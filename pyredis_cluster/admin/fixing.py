@@ -76,7 +76,10 @@ class Fixer:
                 return
 
     def _close_on_replicas(self, slot: int) -> list[Step]:
-        """Steps to remove marks that only replicas have, as after a SETSLOT that timed out in Valkey."""
+        """Steps that clear a slot's migrating or importing state where a replica has it but not its primary.
+
+        In Valkey, a CLUSTER SETSLOT that timed out can leave that state.
+        """
         marked = [node for node in self._cluster.nodes if slot in node.migrating or slot in node.importing]
         followed = {node.primary_id for node in marked}
         primaries = self._cluster.primaries

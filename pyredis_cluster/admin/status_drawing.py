@@ -138,7 +138,7 @@ def _slot_bar(status: Status, marks: dict[str, Span], width: int) -> list[Line]:
 
 
 def _owner_of_most(owners: list[str | None]) -> str | None:
-    # A single slot without an owner marks the whole character of the bar, so that it can be seen.
+    # One character of the slot bar stands for many slots. Show it as unassigned if any of them has no owner.
     return None if None in owners else max(set(owners), key=owners.count)
 
 

@@ -146,7 +146,7 @@ class Topology:
         return next((node for node in self.nodes if node.node_id.startswith(wanted)), None)
 
     def with_fewest_replicas(self, other_than: Node | None = None) -> Node | None:
-        """The primary with the fewest replicas, or the first of several; never `other_than`.
+        """The primary with the fewest replicas, except `other_than`; the first one in case of a tie.
 
         Returns None if there is no such primary.
         """

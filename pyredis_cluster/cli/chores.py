@@ -1,4 +1,4 @@
-"""Runs the chores of a server (`keyspace/chores.py`) in slices, between the requests of clients."""
+"""Runs a server's long tasks, such as freeing large tables, in short steps between client requests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SLICE_NS: Final = 1_500_000
 
 
 class SlicedChores(Chores):
-    """Takes one step of each chore in turn. Like all timers, it waits while the server is frozen."""
+    """Runs one step of each long task in turn, from a timer. No step runs while the server is frozen."""
 
     def __init__(self, server: Server, exempt_from_collection: Callable[[], None]) -> None:
         self._server = server

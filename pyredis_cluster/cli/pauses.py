@@ -62,7 +62,7 @@ class ShortCollections:
         gc.callbacks.append(self._reported)
 
     def attend(self, server: Server) -> None:
-        """Let a server work on large tables in slices, and collect often while many of its keys change."""
+        """Make a server process large tables in steps, and collect garbage often while many keys change."""
         server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 
@@ -93,7 +93,8 @@ class ShortCollections:
         for server in self._servers:
             connections = server.clients.connections
             connected += len(connections)
-            # The newest come last, and all before an exempted one are exempted, too.
+            # Record the connections that are newly exempt from garbage collection. Go from newest to oldest,
+            # and stop at the first recorded connection, since all older ones are recorded, too.
             self._exempt.update(takewhile(lambda each: each not in self._exempt, reversed(connections)))
         if len(self._exempt) - connected >= _MOST_LEFT:
             self._exempt.clear()
@@ -115,7 +116,7 @@ class _ChangeWatch:
         self._is_busy = False
 
     def check(self, now_ms: int) -> None:
-        """Begin to collect if many keys have changed. Called `hz` times a second."""
+        """Start frequent garbage collections if many keys have changed. Called `hz` times a second."""
         if self._keyspace.dirty != self._seen_dirty and not self._is_busy:
             self._look()
 

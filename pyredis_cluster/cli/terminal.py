@@ -65,7 +65,7 @@ class Terminal:
         click.echo(text, err=True)
 
     def read_line(self) -> str:
-        """Read a line that the user types, without its end. Raises UsageError at the end of the input."""
+        """Read a line that the user types, without the newline. Raises UsageError at the end of input."""
         line = sys.stdin.readline() if sys.stdin is not None else ""
         if not line:
             raise UsageError("*** The input ended before the question was answered.")

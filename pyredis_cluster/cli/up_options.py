@@ -387,7 +387,8 @@ def _load(
 def _defaults(options: UpOptions) -> bytes:
     lines = [
         "bind " + " ".join(options.addresses),
-        # The delay gives more replicas time to connect. It is not needed, as all connect at the same time.
+        # Start full syncs at once. All replicas connect at the same time, so there is no need to wait for
+        # more.
         "repl-diskless-sync-delay 0",
     ]
     if options.shape.is_cluster:

@@ -49,7 +49,7 @@ class Traits(TypedDict, total=False):
     """Derives the new handler from the previous one."""
     adds: CommandFlag
     drops: CommandFlag
-    """Flags that the command has got and lost."""
+    """The flags that the release adds to the command (`adds`) and removes from it (`drops`)."""
     history: str
     """A sentence that is added to the history in COMMAND DOCS."""
     arity: int
@@ -122,9 +122,10 @@ class Additions(Group):
 def with_additions(
     commands: Mapping[bytes, Command], groups: Iterable[Additions], of: Version
 ) -> dict[bytes, Command]:
-    """`commands` with all that `groups` add up to version `of`. Older changes are applied first.
+    """A copy of `commands` with the new commands and changes that `groups` declare for version `of`.
 
-    Raises ValueError if that version gets a command twice, or lacks a command that is changed.
+    Older changes are applied first. Raises ValueError if a command is declared twice for that version, or is
+    changed without being declared.
     """
     table = {name: replace(each, subcommands=dict(each.subcommands)) for name, each in commands.items()}
     added: list[Command] = []
@@ -137,7 +138,7 @@ def with_additions(
         if key in siblings:
             raise ValueError(f"{command.name} is declared twice")
         siblings[key] = replace(command, subcommands={})
-    # Within a release, new handlers come before wrappers, which they would otherwise drop.
+    # Within a release, apply new handlers first, because setting a handler discards earlier wrappers.
     changes.sort(key=lambda each: (version(first_release(of, each[1].release)), each[1].handler is None))
     for name, change in changes:
         siblings, key = _place(table, name)

@@ -293,7 +293,10 @@ class Blocking:
                 session.close(after_flush=True)
 
     def _keep_connected(self, session: Session) -> bool:
-        """Let a waiting client of a new replica wait on, or redirect it. False if neither is allowed."""
+        """After this server became a replica, redirect a blocked client or leave it blocked, if allowed.
+
+        Returns False if the client must be disconnected instead.
+        """
         blocked, server = session.blocked, session.server
         if blocked is None or server.cluster is not None or not server.refusals.redirects_blocked_clients:
             return False

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 TOTALS_SINCE = "8.2.0,valkey-8.0.0"
-"""The releases from which on the bytes and commands of each client are counted."""
+"""The first releases that count the bytes and commands of each client."""
 
 
 def client_line(session: Session) -> bytes:

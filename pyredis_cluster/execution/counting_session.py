@@ -8,9 +8,10 @@ from pyredis_cluster.execution.session import Request, Session
 
 
 class CountingSession(Session):
-    """Counts whole batches, so that the loop of `execute` has nothing more to do for each request.
+    """A session that counts its commands for `tot-cmds` in CLIENT LIST.
 
-    Requests that this loop does not run itself are subtracted again. `gate.call` counts those that it runs.
+    For speed, all requests that arrive together are counted at once. Requests that are postponed or need the
+    checks of `gate.py` are subtracted again, and counted when they run.
     """
 
     __slots__ = ()
@@ -21,7 +22,7 @@ class CountingSession(Session):
         Session.execute(self, requests)
 
     def execute_gated(self, argv: Request) -> None:
-        """Run one request of a batch with all checks. Meanwhile the rest of the batch does not count."""
+        """Run one request with all checks. While it runs, `commands` excludes the requests after it."""
         later = length_hint(self._waiting)
         self.commands -= later + 1
         Session.execute_gated(self, argv)

@@ -186,11 +186,12 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
     if redirected is not None:
         return redirected
     if not (session.gate or server.gate or server.maxmemory):
-        # None of the remaining checks applies. Subcommands and keys of moving slots come this way.
+        # Skip the remaining checks, since none applies. This speeds up subcommands, and requests for slots
+        # that are being migrated.
         return call(session, entry, argv)
     flags = _flags_of(session, entry, argv)
     if session.follows_redirects and (redirected := redirection_to_primary(session, flags)):
-        # Until a failover is complete, the new primary would send the client back.
+        # During a failover, postpone the request: the future primary would redirect the client back here.
         is_early = server.replication_roles and server.replication_roles.failover_state != NO_FAILOVER
         return _postpone(session, argv) if is_early else _count_redirection(session, entry, redirected)
     refusal = _refuse_for_server(session, entry, flags)
@@ -358,7 +359,10 @@ def redirection_to_primary(session: Session, flags: CommandFlag) -> CommandError
 
 
 def _count_redirection(session: Session, entry: Entry, redirected: CommandError) -> CommandError:
-    """A redirected EXEC ends the transaction. Any other redirected request in MULTI makes EXEC fail."""
+    """Count a redirected request as rejected, and return the error `redirected`.
+
+    A redirected EXEC ends the transaction. Any other redirected request in MULTI makes EXEC fail.
+    """
     session.server.count_rejection(entry, redirected)
     if session.transaction is not None:
         if entry.command.name == "exec":

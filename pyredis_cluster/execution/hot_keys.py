@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import Entry
 
 MOST_KEYS = 10_000
-"""When so many keys have a counter, the colder half is forgotten. Until then all counts are exact."""
+"""The limit of keys with a counter. Counts are exact below it; at the limit, the lower half is dropped."""
 
 
 @dataclass(slots=True)
@@ -34,7 +34,10 @@ class Options:
 
 
 class Metric:
-    """The sums of one quantity: of all commands with keys, of those in selected slots, and of the sample."""
+    """The execution time or network traffic that HOTKEYS has measured, per key and in total.
+
+    There are three totals: for all commands with keys, commands in the selected slots, and sampled commands.
+    """
 
     def __init__(self) -> None:
         self.all = self.selected = self.sampled = 0
@@ -77,14 +80,14 @@ class HotKeys:
         return self._last is None
 
     def stop(self) -> None:
-        """End the period. The results stay."""
+        """Stop tracking hot keys, and keep the results."""
         self._last = self._clocks_ms()
         self._server.set_meter(self._count, False)
         if self._timer is not None:
             self._timer.cancel()
 
     def elapsed_ms(self) -> list[int]:
-        """The length of the period, and the user and system CPU time of the process in it."""
+        """The duration of the tracking, and the user and system CPU time that the process used meanwhile."""
         return [end - start for start, end in zip(self._first, self._last or self._clocks_ms(), strict=True)]
 
     def _clocks_ms(self) -> list[int]:

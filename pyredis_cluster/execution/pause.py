@@ -55,7 +55,7 @@ class Pauses:
         return purpose in self._pauses
 
     def strictest(self) -> tuple[PausePurpose, bool, int]:
-        """Of the pauses that hold the most commands, the longest. There must be a pause.
+        """The longest pause of all commands, or else the longest pause of writes. A pause must be active.
 
         Returns its purpose, whether it holds all commands, and its remaining milliseconds.
         """

@@ -247,16 +247,16 @@ class Propagation:
         return [[b"MULTI"], *requests, [b"EXEC"]] if self.has_several else requests
 
     def restrict(self, start: int, *, to_replicas: bool, to_file: bool) -> None:
-        """Limit to whom the collected commands from index `start` on are propagated.
+        """Restrict the collected commands from index `start` on to the given destinations.
 
-        That is only the replicas, only the AOF, or nobody.
+        Replicas get the commands only with `to_replicas`, and the AOF only with `to_file`.
         """
         if to_replicas and to_file:
             return
         kept = self._effects[start:] if to_replicas or to_file else []
         kind, other = (ForReplicas, ForFile) if to_replicas else (ForFile, ForReplicas)
-        # Leave out commands that were only for those who now get nothing. A PUBLISH, for example, is never
-        # for the AOF, so without the replicas it is for nobody.
+        # Drop commands whose only destination is now excluded. PUBLISH, for example, never goes to the AOF,
+        # so it is dropped if replicas are excluded.
         self._effects[start:] = [(database, kind(argv)) for database, argv in kept if type(argv) is not other]
 
     def set_aside(self) -> list[Effect]:

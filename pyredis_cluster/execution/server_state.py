@@ -258,11 +258,14 @@ class ServerState:
         return config.has("import-mode") and config.flag("import-mode") and config.replica_of is None
 
     def worded(self, text: bytes) -> bytes:
-        """A text of Redis in the words of the emulated server. It should contain no data of clients."""
+        """Convert a Redis message to Valkey's wording if this server emulates Valkey.
+
+        `text` should contain no client data, which could be reworded, too.
+        """
         return text if self.valkey is None else self.valkey.worded(text)
 
     def worded_error(self, error: CommandError) -> CommandError:
-        """An error of Redis in the words of the emulated server."""
+        """Convert a Redis error to Valkey's wording if this server emulates Valkey."""
         return error if self.valkey is None else CommandError(self.worded(error.message))
 
     def update_time(self) -> None:

@@ -62,7 +62,7 @@ class Session:
     obeys = False
     """Whether requests run even if this server does not serve their slots (`ReplaySession`)."""
     link_flags = b"M"
-    """The flags in CLIENT LIST of a session that obeys."""
+    """The flags that CLIENT LIST shows if this session applies a replication stream (see `obeys`)."""
     is_script = False
     """Whether the requests are the commands of scripts."""
 
@@ -157,7 +157,7 @@ class Session:
         self.follows_redirects = False
         """Whether the client has sent Valkey's CLIENT CAPA redirect."""
         self.uncounted_pieces = 64
-        """To save time, `execute` takes a reply that is encoded in so few pieces to be small."""
+        """For speed, `execute` does not measure a reply of up to this many pieces, if the last is short."""
         self.is_asking = False
         self.no_evict = False
         self.no_touch = False
@@ -420,7 +420,7 @@ class Session:
 
     @property
     def client(self) -> Session:
-        """The session of the client for which the requests run. It differs for the commands of scripts."""
+        """The session of the calling client: this session, or for a script's session, the script's caller."""
         return self
 
     @property

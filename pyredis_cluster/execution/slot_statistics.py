@@ -34,7 +34,7 @@ class SlotStatistics:
         self._transaction_slot: int | None = None
         """The slot of the requests that the running EXEC has run so far."""
         self._script_crosses = False
-        # As in Redis, memory is only shown if that was enabled at the start, and ever since.
+        # As in Redis, memory per slot is shown only if that metric has been enabled since the server started.
         self._enabled = {"mem"} if has(server.version, "8.4.0") else set()
         if server.config.has(_DIRECTIVE):
             server.config.on_change(_DIRECTIVE, self._configure)

@@ -52,7 +52,8 @@ class RequestLog:
         if entry is not None and entry.command.flags & _NEVER_LOGGED:
             return
         if server.valkey is not None:
-            # Valkey uses up no ids while a log has no room, and names the client that runs a script.
+            # Valkey assigns no entry id if the log's maximum length is 0. For a command in a script, it logs
+            # the client that called the script.
             if not self._max_entries:
                 return
             session = session.client

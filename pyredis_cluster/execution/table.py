@@ -18,7 +18,7 @@ _KEY_SLICES = {KEYLESS: None, ONE_KEY: slice(1, 2, 1)}
 
 _MAX_SPELLINGS = 4096
 _DIRECT_SUBCOMMANDS = frozenset({"cluster|setslot", "cluster|getkeysinslot"})
-"""Resharding sends these for each slot. Unlike those of CLIENT, they do not depend on `gate.py`."""
+"""Subcommands that may skip the checks of `gate.py`, for speed: resharding sends them for each slot."""
 
 
 class Entry:
@@ -70,7 +70,7 @@ class Entry:
         self.latency_counts = self.histogram if on else Counts(int)
 
     def nest(self, elapsed_ns: int) -> None:
-        """Move time that was added to `elapsed_ns` to `nested_ns`."""
+        """Count `elapsed_ns`, which is already recorded, as time inside a script or transaction instead."""
         self.elapsed_ns -= elapsed_ns
         self.nested_ns += elapsed_ns
 

@@ -29,7 +29,7 @@ class Transaction:
         """The flags that all of the requests have."""
         self._database = session.call.db.index
         self._seen = 0
-        """`_database` is selected after so many of the requests."""
+        """The number of queued requests that `final_database` has already searched for SELECT."""
         self.is_doomed = False
         self.execution: Execution | None = None
         """The execution of the transaction, after EXEC."""

@@ -18,17 +18,20 @@ Table = dict[Any, Any] | list[Any]
 
 
 class Chores(Protocol):
-    """Does work between the requests of clients."""
+    """Runs long tasks, such as freeing a large table, in short steps between the requests of clients."""
 
     def add(self, steps: Iterator[None]) -> None:
-        """Exhaust `steps` from the next iteration of the event loop on. No step runs during a command."""
+        """Schedule a task, of which each `next(steps)` runs one step.
+
+        The task starts in the next iteration of the event loop. No step runs during a command.
+        """
 
     def table_created(self) -> None:
         """Keep the garbage collector from looking through a large table that was just created."""
 
 
 def freeing(*tables: Table) -> Iterator[None]:
-    """Steps that empty tables which are no longer used. Python would free all their elements at once."""
+    """Empty unused tables, yielding after each batch. Freeing them at once would block the server."""
     for table in tables:
         remove = table.popitem if isinstance(table, dict) else table.pop
         while table:
@@ -40,7 +43,7 @@ def freeing(*tables: Table) -> Iterator[None]:
 def refilling(
     deadlines: list[tuple[int, bytes]], keys: list[bytes], expires: dict[bytes, int]
 ) -> Iterator[None]:
-    """Steps that move `keys` into the heap `deadlines`, each with the expiry time that it has by then."""
+    """Move `keys` with their current expiry times into the heap `deadlines`. Yields after each batch."""
     while keys:
         for key in keys[-_KEYS_PER_STEP:]:
             if key in expires:

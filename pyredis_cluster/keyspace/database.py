@@ -390,7 +390,7 @@ class Database:
         return self._scan_index.scan(cursor, count)
 
     def table_copied(self) -> None:
-        """Report that a new table with all keys exists, which would prolong the next garbage collections."""
+        """Called after all keys were copied to a new table, to exempt a large one from garbage collection."""
         if self.keyspace.chores is not None and len(self.values) >= MANY_KEYS:
             self.keyspace.chores.table_created()
 

@@ -82,9 +82,9 @@ def _value(digest: int, value: Value, expires: bool) -> int:
 
 
 def _with_field_times(digest: int, value: TimedHash) -> int:
-    """Correct the digest of a hash, which includes all fields as if none expired.
+    """Adjust `digest`, which was computed without expiry times, for the hash fields that have one.
 
-    In Redis, the digest of a field is another one if the field has an expiry time.
+    Redis adds a marker to the digest of each such field.
     """
     for field in value.times if value.has_redis_form else ():
         pair = _chain(_chain(0, field), value.fields[field])

@@ -63,7 +63,7 @@ class TimedDatabase(Database):
         return super().discard(key)
 
     def timed(self, key: bytes, value: Hash) -> TimedHash:
-        """The hash `value` at `key` as one whose fields can expire. A plain hash is replaced, in O(n)."""
+        """Return the hash at `key` as a `TimedHash`, whose fields can expire. Converting a hash is O(n)."""
         if not isinstance(value, TimedHash):
             value = self.values[key] = TimedHash.from_hash(value)
             self._start_expiring(value)
@@ -125,9 +125,9 @@ class TimedDatabase(Database):
         self.notify(key, NOTIFY_HASH, b"hexpired")
 
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
-        """Expire the fields that are due in all hashes. Calls `after_each` after each batch.
+        """Delete the expired fields of all hashes. Calls `after_each` after each batch.
 
-        Returns False if `has_time` did so before all were expired.
+        Stops early and returns False as soon as `has_time()` is false.
         """
         now_ms = self.keyspace.now_ms
         deadlines = self.field_deadlines

@@ -36,7 +36,10 @@ class Polygon(Area):
         return cls(*centre, to_metres=1.0, vertices=tuple(vertices))
 
     def members_in(self, index: SortedSet) -> Iterator[tuple[float, Entry]]:
-        """The entries of `index` within the polygon, each after its distance. O(vertices) for each nearby."""
+        """Yield (distance from the centre in metres, entry) for each entry of `index` within the polygon.
+
+        O(vertices) for each entry in or near the polygon.
+        """
         for low, end in self.score_ranges():
             for entry in index.between(float(low), float(end)):
                 position = position_of(entry[0])

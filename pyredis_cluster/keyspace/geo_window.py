@@ -32,7 +32,7 @@ _EVERYTHING = (0, 1 << _MOST_BITS)
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """The first and the last row and column of the grid of scores, both included."""
+    """A bounding box in the geohash grid: its first and last row and column, all inclusive."""
 
     first_row: int
     last_row: int

@@ -38,14 +38,17 @@ class HiddenSlots:
         return sum(map(db.count_keys_in_slot, self.slots))
 
     def delays_expiry(self, db: Database, key: bytes) -> bool:
-        """Whether a key that is due, or has fields that are due, must stay until `resume_expiry`."""
+        """Whether the expiry of `key` or its fields must wait, because the key's slot is being imported.
+
+        If so, the key is remembered for `resume_expiry`.
+        """
         is_hidden = self.hides(key)
         if is_hidden:
             self._overdue[db, key] = None
         return is_hidden
 
     def resume_expiry(self) -> None:
-        """Let the expiry cycle find the keys again that it had to skip."""
+        """Schedule the keys for expiry again that were skipped while their slots were being imported."""
         for db, key in self._overdue:
             if key in db.expires:
                 db.set_expire(key, db.expires[key])

@@ -136,7 +136,7 @@ def _rare_value(element: bytes) -> int:
 
 
 def add_hashed(data: bytes | bytearray, hashed: int) -> bool | None:
-    """Add an element, of which `hashed` is the hash in `hashes`. Returns whether a register changed.
+    """Add an element, given as the lowest 24 bits of its hash. Returns whether a register changed.
 
     Returns None if `add` must be used instead: if `data` is not a dense HyperLogLog in a `bytearray`, and for
     the few elements that need more than these 24 bits of the hash.

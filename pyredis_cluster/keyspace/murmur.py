@@ -113,8 +113,8 @@ def _hash_lanes(elements: list[bytes], length: int) -> tuple[int, ...]:
     """The lowest 24 bits of the hashes of elements that all have the same length."""
     gap, size, mask, tail, hashed, low, unpack_lanes = _lanes(length, len(elements))
     rest = int.from_bytes(gap.join(elements), "little")
-    # Each product and each shift moves bits into other lanes, or to where the next product would do so. The
-    # masks remove these bits.
+    # Each element has its own range of bits (a lane) in one large integer. Mask the results of
+    # multiplications and shifts, so that no bits spill into the lane of another element.
     for _ in range(length >> 3):
         word = (rest & mask) * 0xC6A4A7935BD1E995 & mask
         word = (word ^ word >> 47 & mask) * 0xC6A4A7935BD1E995 & mask

@@ -74,7 +74,7 @@ class Walk:
         return numbers[start] if start < len(numbers) else start + self._offset, found
 
     def tables(self) -> list[Table]:
-        """The containers that refer to the elements."""
+        """The internal lists and dicts that hold the elements, so that they can be freed in steps."""
         return [self.elements, self._removed_below]
 
     def _are_current(self, elements: list[bytes], start: int) -> list[bool]:
@@ -102,7 +102,7 @@ class ScanIndex:
     __slots__ = ("_walk", "order", "position")
 
     def __init__(self, elements: Iterable[bytes], walk: Walk | None = None) -> None:
-        """`walk` continues the scans of the same elements that have begun without this index."""
+        """Index `elements`. Pass their existing SCAN order as `walk`, if any, to keep cursors valid."""
         self.order = list(elements)
         self.position = {element: place for place, element in enumerate(self.order)}
         self._walk = walk
@@ -130,7 +130,7 @@ class ScanIndex:
             self._walk.discard(element)
 
     def tables(self) -> list[Table]:
-        """The containers that refer to the elements."""
+        """The internal lists and dicts that hold the elements, so that they can be freed in steps."""
         return [self.order, self.position, *(self._walk.tables() if self._walk is not None else ())]
 
     def random(self, random: Random) -> bytes:

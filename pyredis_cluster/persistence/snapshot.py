@@ -76,9 +76,10 @@ class _Large:
         self._pieces = iter(list(self._pieces))
 
     def take(self, size: int) -> list[bytes]:
-        """The next pieces of the encoded value, about `size` bytes; none after the last one.
+        """Return about `size` more bytes of the encoded value, in pieces; an empty list at the end.
 
-        An empty piece stands for work without output, and ends the slice.
+        Returns early after an empty piece, which the encoder yields so that clients are served during long
+        work.
         """
         taken: list[bytes] = []
         for piece in self._pieces:

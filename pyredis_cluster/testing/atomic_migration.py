@@ -32,9 +32,9 @@ def _driver_of(node: ClusterNode) -> MigrationDriver:
 
 
 def share_secret(nodes: Iterable[ClusterNode]) -> None:
-    """Give all running nodes the lowest of the secrets with which nodes of Redis 8 log in to each other.
+    """Give all running nodes the same internal secret, with which Redis 8 nodes log in to each other.
 
-    The cluster bus does the same, but after a node has started, a migration can begin before that.
+    The nodes would agree on the lowest secret over the cluster bus, but a test may start a migration sooner.
     """
     states = [node.core.state for node in nodes if node.is_up]
     lowest = min((state.secret for state in states), default=b"")

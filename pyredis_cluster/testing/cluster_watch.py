@@ -66,9 +66,9 @@ class ClusterWatch:
 
 
 def _glimpse(state: ClusterState) -> tuple[object, ...]:
-    """The values from which `_view` makes texts. If they are the same as before, nothing has changed.
+    """A summary of the cluster state, which is compared with the previous summary to detect changes.
 
-    They are compared after each message, so this has to be fast.
+    It is computed after each message, so this function has to be fast.
     """
     return (
         [(node.flags, node.voted_ms) for node in state.nodes.values()],

@@ -70,7 +70,7 @@ class Surroundings:
         else:
             self._movable = movable = MovableLoop(loop)
             self.network = Network(loop)
-            # Faults of connections, such as latency, go by the servers' time, too.
+            # Network faults, such as latency, also use the servers' clock.
             self.loop = self.network.loop = movable.for_servers
             self.clock = MovableClock(movable)
             self.time = Clock(movable, self.clock, self.servers)

@@ -23,7 +23,8 @@ _ADDRESS = "127.0.0.1"
 class PortReservation:
     """Reserves `count` free ports until `close`; with `with_bus`, also the cluster bus port of each.
 
-    With `in_order`, they are the first free ones. Raises RuntimeError if `among` has too few free ports.
+    The search begins at a random port of `among`, or at its first port with `in_order`. Raises RuntimeError
+    if `among` has too few free ports.
     """
 
     def __init__(

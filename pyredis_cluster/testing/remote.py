@@ -62,7 +62,7 @@ class RemoteNode:
 
     @property
     def is_up(self) -> bool:
-        """Whether the server runs. A paused server runs."""
+        """Whether the server is running. A paused server counts as running."""
         return self._thread.call(lambda: self._node.is_up)
 
     @property

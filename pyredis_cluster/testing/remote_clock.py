@@ -34,7 +34,7 @@ class RemoteClock:
 
 
 class BlockingClock(RemoteClock):
-    """The clock that the servers of a test go by, for expiry, timeouts and elections.
+    """The clock that the servers of a test use for expiry, timeouts and elections.
 
     The test itself and its clients keep the real time.
     """
@@ -57,7 +57,7 @@ class BlockingClock(RemoteClock):
 
 
 class AwaitableClock(RemoteClock):
-    """The clock that the servers of a test go by, for expiry, timeouts and elections.
+    """The clock that the servers of a test use for expiry, timeouts and elections.
 
     The test itself and its clients keep the real time.
     """

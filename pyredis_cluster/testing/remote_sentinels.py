@@ -1,4 +1,4 @@
-"""Servers with sentinels that run in another thread, with the methods that need not wait."""
+"""The base class of blocking and awaitable sentinel groups, whose servers run in another thread."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class RemoteSentinelGroup(RemoteHosted[_NodeT]):
 
     @property
     def servers(self) -> list[_NodeT]:
-        """The first primary, then its first replicas. Their roles may have changed, and they may be down."""
+        """The original primary, then its replicas. Their roles may have changed, and they may be down."""
         return [self._handle(node) for node in self._group.servers]
 
     @property

@@ -46,7 +46,7 @@ def with_real_names(directives: Mapping[str, DirectiveValue]) -> dict[str, Direc
 def with_version(
     directives: Mapping[str, DirectiveValue] | None, redis_version: str | None, valkey_version: str | None
 ) -> dict[str, DirectiveValue]:
-    """`directives` with real names, and with the directive for the option that names a version, if any.
+    """Return `directives` spelled as in redis.conf, plus `redis-version` or `valkey-version` if given.
 
     Raises ValueError for an unknown directive or version, and if two different versions are asked for.
     """

@@ -82,7 +82,7 @@ class Catalog:
 
     @cached_property
     def _commands(self) -> dict[bytes, NamedCommand]:
-        """All commands by name. Most servers never get a rule that needs them."""
+        """All commands by name. Built on first use, since most servers have no ACL rule that needs it."""
         return {name: self._named(name, name in self._containers) for name in self._categories}
 
     def _named(self, name: bytes, has_subcommands: bool) -> NamedCommand:

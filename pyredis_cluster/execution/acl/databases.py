@@ -1,4 +1,4 @@
-"""The databases that a selector allows, as since Valkey 9.1: the rules `db=0,1`, `alldbs` and `resetdbs`."""
+"""The databases that an ACL selector allows (Valkey 9.1 and later): `db=0,1`, `alldbs` and `resetdbs`."""
 
 from __future__ import annotations
 

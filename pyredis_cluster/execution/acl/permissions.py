@@ -127,7 +127,7 @@ def quick_check(catalog: Catalog, selectors: list[Selector], entry: Entry) -> Ch
     check, which may still allow it. The number of arguments must have been checked before.
     """
     command = entry.command
-    # The function does not know the client's database, so selectors that depend on it need the full check.
+    # The quick check does not know the client's database, so leave out selectors with database rules.
     selectors = [each for each in selectors if each.databases is None]
     allowing = [each for each in selectors if _allows_command(catalog, each, command)]
     needs_keys, needs_channels = has_keys(command), command.name in CHANNELS

@@ -46,7 +46,7 @@ class NewerCluster(Cluster, Protocol):
         """Set which of the modifiers `safe` and `failover` the next shutdown has."""
 
     def reset_statistics(self) -> None:
-        """Set the counters to zero that CONFIG RESETSTAT resets in this version."""
+        """Reset the cluster statistics that CONFIG RESETSTAT clears in the emulated version."""
 
     def set_debug_switch(self, name: str, on: bool) -> None:
         """Set the field of `ClusterSettings` with this name, for a subcommand of DEBUG."""

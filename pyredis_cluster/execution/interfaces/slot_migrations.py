@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class SlotMigrations(Protocol):
-    """The atomic slot migrations of a cluster node, with the arguments and replies of its product."""
+    """The atomic slot migrations of a cluster node. Arguments and replies differ between Redis and Valkey."""
 
     prevents_pause: bool
     prevents_takeover: bool
@@ -41,7 +41,7 @@ class SlotMigrations(Protocol):
         """End the migrations of these slots, or all, because their keys were deleted or replaced."""
 
     def noted_in(self, options: RdbOptions) -> RdbOptions:
-        """`options` with the unfinished migrations, of which a replica that loads the data must know."""
+        """Return `options` with the unfinished migrations added, for replicas that load the RDB data."""
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
         """Track the unfinished migrations in loaded RDB data: Valkey's `imports`, or Redis's `task`."""

@@ -1,4 +1,4 @@
-"""Takes clients through the replacement of a server outside a cluster.
+"""Simulates the replacement of a standalone server, with maintenance notifications for its clients.
 
 In the hosted Redis services, clients talk to a proxy under a fixed name. The data moves first (MIGRATING,
 MIGRATED), then the proxy (MOVING), and both proxies serve the same data until the old one ends. Here one

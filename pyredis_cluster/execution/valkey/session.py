@@ -21,7 +21,10 @@ _FRAMING_BYTES = 20
 
 
 class ValkeySession(CountingSession):
-    """A session that measures single requests only if their batch or its output is large."""
+    """A client session that logs large requests and replies for Valkey's COMMANDLOG.
+
+    For speed, requests that arrive together are measured one by one only if they or their replies are large.
+    """
 
     __slots__ = ("_large_replies", "_large_requests")
 
@@ -49,7 +52,7 @@ class ValkeySession(CountingSession):
             self._execute_with_expired_keys(argv)
         else:
             super().execute_checked(argv)
-        # The number of commands stays the same if the request is refused or queued.
+        # Log only completed commands. A refused or queued request does not increase `self.commands`.
         if self.commands != commands and self.blocked is None:
             self._log(argv, pieces)
 
@@ -68,7 +71,7 @@ class ValkeySession(CountingSession):
             self._log(blocked.argv, pieces)
 
     def _log(self, argv: Request, pieces: int) -> None:
-        """Log a request if it or its reply is large. The reply follows the first `pieces` of `out`."""
+        """Add a request to COMMANDLOG if it or its reply is large. The reply is `self.out[pieces:]`."""
         if self._may_be_large(argv):
             self._large_requests.note(self, argv, request_bytes(argv))
         self._large_replies.note(self, argv, sum(map(len, self.out[pieces:])))

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
 
 _HEADER_BYTES = 32
-"""More than the protocol adds to a string. `Session.execute` counts only the string itself."""
+"""An upper bound for the RESP framing of a string reply, which `Session.execute` does not count."""
 
 
 class ValkeyState:
@@ -35,7 +35,8 @@ class ValkeyState:
     def _configure_logs(self) -> None:
         self.large_requests.configure()
         self.large_replies.configure()
-        # `Session.execute` only notices replies that are large enough to make it pause.
+        # `Session.execute` only reports replies above OUTPUT_PAUSE_BYTES. With a lower threshold, all
+        # requests must take the slow path, which measures each reply.
         self._server.set_gate(GATE_SIZED, self.large_replies.threshold < OUTPUT_PAUSE_BYTES + _HEADER_BYTES)
 
     def _follow_import_mode(self) -> None:
@@ -43,5 +44,5 @@ class ValkeyState:
         server.keyspace.expires_on_access = server.config.replica_of is None and not server.is_importing
 
     def worded(self, text: bytes) -> bytes:
-        """A text of Redis 7.2 in this server's words."""
+        """Convert a message of Redis 7.2 to the wording of the emulated Valkey version."""
         return in_valkey_words(self._server.config, text)

@@ -61,7 +61,7 @@ def shown_name(config: Config) -> str:
 
 
 def in_valkey_words(config: Config, text: bytes) -> bytes:
-    """A text of Redis 7.2 as a Valkey server with this configuration words it."""
+    """Convert a message of Redis 7.2 to the wording of a Valkey server with this configuration."""
     for phrase, replacement in _replacements(config.version, shown_name(config)):
         text = text.replace(phrase, replacement)
     return text

@@ -358,7 +358,7 @@ class Stream(Value):
         return removed
 
     def trim_in(self, node: StreamNode, places: list[int], *, keeps_node: bool) -> None:
-        """Remove the entries at `places` of `node`, without a trace in `max_deleted_id`.
+        """Remove the entries at the indices `places` of `node`, without updating `max_deleted_id`.
 
         If none are left, the node is removed, too, unless `keeps_node` is set.
         """

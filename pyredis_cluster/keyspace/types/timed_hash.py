@@ -74,7 +74,7 @@ class TimedHash(Hash):
         self._deadlines: list[tuple[int, bytes]] = []
         # The result of `without_due_fields`, until this hash changes.
         self._unexpired: Self | None = None
-        # In such a result: the index of the hash that it was made from.
+        # Only in a copy made by `without_due_fields`: the scan index of the original hash.
         self._whole_index: ScanIndex | None = None
 
     @classmethod
@@ -265,11 +265,11 @@ class TimedHash(Hash):
     def _reorder(self, order: list[bytes]) -> None:
         fields = [(field, self.fields[field]) for field in order]
         self.fields.clear()
-        # Unlike an assignment, this keeps the times.
+        # `update` keeps the expiry times of the fields; assigning each field would remove them.
         self.fields.update(fields)
 
     def _check(self, limits: EncodingLimits | None = None) -> None:
-        """Assert that the hash is in a valid state, as `Hash._check` does."""
+        """Assert that the fields, their expiry times and the heap of deadlines are consistent."""
         super()._check(limits)
         assert self.times.keys() <= self.fields.keys()
         assert {(when_ms, field) for field, when_ms in self.times.items()} <= set(self._deadlines)

@@ -34,7 +34,7 @@ class Value:
     lru: int
 
     def seen_as(self, kind: type[V], db: Database, key: bytes, *, is_write: bool = False) -> V | None:
-        """What a command that needs a value of class `kind` gets if `key` has this value of another class.
+        """Called if a command needs a value of class `kind`, but this value at `key` has another class.
 
         Usually raises WRONG_TYPE. But a `TimedHash` returns its fields to a command that needs a `Hash`.
         """

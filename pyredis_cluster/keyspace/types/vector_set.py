@@ -20,7 +20,7 @@ from pyredis_cluster.keyspace.vectors.quantization import Quantization, Vector
 MAX_LINKS_RANGE: Final = range(4, 4097)
 """The values of the option M of VADD."""
 
-# Fitted to MEMORY USAGE of Redis 8.6.
+# These sizes are chosen so that memory estimates come close to MEMORY USAGE of Redis 8.6.
 _SET_BYTES: Final = 1800
 _ELEMENT_BYTES: Final = 390
 _BYTES_PER_MAX_LINK: Final = 19

@@ -82,7 +82,7 @@ class Filter:
 
 
 def _postfix(tokens: Iterable[_Token]) -> Iterator[_Step]:
-    """The shunting-yard algorithm, with a stack of waiting operators for each open parenthesis."""
+    """Yield the operands and operators of an expression in postfix order (shunting-yard algorithm)."""
     levels: list[list[Operator]] = [[]]
     for token in tokens:
         if isinstance(token, Operator):

@@ -22,7 +22,7 @@ Layer: TypeAlias = dict[int, list[int]]
 """The neighbours of each element of a layer."""
 
 _THINNING: Final = 4
-"""Each layer has one in so many elements of the layer below."""
+"""The factor by which each layer has fewer elements than the layer below."""
 _SIGNATURE_BITS: Final = 512
 _MOST_BITS_PER_COMPONENT: Final = 64
 _ORDERS: Final = 4
@@ -58,7 +58,10 @@ def build_layers(vectors: Iterable[Sequence[float]], max_links: int) -> Generato
 
 
 def _signature(values: Sequence[float]) -> int:
-    """A bit for each of some fixed planes through the origin, which tells on which side the vector lies."""
+    """Hash a vector so that similar vectors differ in few bits.
+
+    Each bit tells on which side of a fixed plane through the origin the vector lies.
+    """
     numbers = list(values)
     rounds = min(_SIGNATURE_BITS // len(numbers) + 1, _MOST_BITS_PER_COMPONENT)
     sides = bytearray()
@@ -82,7 +85,7 @@ def _layer(members: list[int], signatures: list[int], limit: int) -> Generator[N
             nearby.update(order[max(places[member] - _WINDOW, 0) : places[member] + _WINDOW + 1])
         nearby.remove(member)
         ranked = sorted([((own ^ signatures[other]).bit_count(), other) for other in nearby])
-        # Leave half of the links for the elements that choose this one.
+        # Add at most half of the allowed links, to leave room for links that other elements add to this one.
         for _, other in ranked[: limit // 2]:
             if len(links) < limit and len(layer[other]) < limit and other not in links:
                 links.append(other)

@@ -52,7 +52,8 @@ class Quantization(ABC):
     def _dot_with(self, query: Vector) -> Callable[[Vector], float]:
         unpack, dist, square = self._unpack, math.dist, query.square
         numbers = tuple(map(float, unpack(query.data)))
-        # By the law of cosines, since `dist` runs in C, and Python 3.11 has no such dot product.
+        # Derive the dot product from the distance (law of cosines). That is faster, since `math.dist` runs in
+        # C, and Python 3.11 has no built-in dot product.
         return lambda other: (square + other.square - dist(numbers, unpack(other.data)) ** 2) / 2
 
     @property
@@ -62,7 +63,7 @@ class Quantization(ABC):
 
     @abstractmethod
     def decode(self, vector: Vector) -> Sequence[float]:
-        """The original vector, as far as it was kept."""
+        """Reconstruct the original vector, apart from the precision lost by quantization."""
 
     @abstractmethod
     def distance_from(self, query: Vector) -> Callable[[Vector], float]:

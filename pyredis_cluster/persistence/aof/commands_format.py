@@ -89,7 +89,7 @@ def _commands(key: bytes, value: Value, expire_ms: int | None) -> Iterator[Reque
 
 
 def _only_keeps_times(value: Hash) -> bool:
-    """Whether the hash has fields that expire on other servers, but not on this one."""
+    """Whether the hash has field expiry times that the emulated version stores but does not enforce."""
     if not value.has_field_times:
         return False
     timed = cast("TimedHash", value)

@@ -19,7 +19,7 @@ from functools import cache
 _LITERAL_END = 32
 _LONG_COPY = 7
 _MOST_GROWTH = 88
-"""The longest copy makes 264 bytes of 3."""
+"""The highest compression ratio of LZF: an instruction of 3 bytes produces at most 264 bytes."""
 _LIBRARY_LIMIT_BYTES = 1 << 30
 
 
@@ -48,7 +48,7 @@ def _fastest() -> Callable[[bytes, int], bytes | None]:
 
 
 def decompress_in_python(data: bytes, length: int) -> bytes:
-    """`decompress` without the library."""
+    """Decompress LZF data in pure Python, for when liblzf cannot be used. `length` is the expected size."""
     out = bytearray()
     size = len(data)
     position = 0

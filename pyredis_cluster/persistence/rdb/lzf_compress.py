@@ -151,7 +151,7 @@ def _append_matches(out: bytearray, data: bytes, size: int) -> int:
         place += length
         start = place
         misses = 0
-        # Remember the three bytes from the last copied one on, too, because a later copy may begin with them.
+        # Also index the three bytes that start at the last byte of this match: a later match may begin there.
         seen[data[place - 1 : place + 2]] = place - 1
 
 

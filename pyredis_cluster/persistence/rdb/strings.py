@@ -106,7 +106,7 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
     """Read `count` strings. O(count). Raises RdbError, IndexError."""
     size = len(data)
     if count > size - position:
-        # Each string takes at least one byte, so there cannot be so many.
+        # Each string takes at least one byte, so the remaining data is too short for `count` strings.
         raise short_read(position)
     strings: list[bytes] = []
     append = strings.append

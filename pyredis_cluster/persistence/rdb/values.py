@@ -143,7 +143,7 @@ def _hash(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, in
 
 
 def _paired(elements: list[bytes]) -> dict[bytes, bytes]:
-    """A dict of keys and values that come by turns. A last key without a value is left out."""
+    """A dict from alternating keys and values. A last key without a value is left out."""
     each = iter(elements)
     return dict(zip(each, each))  # noqa: B905 (a keyword makes the call much slower)
 
@@ -249,7 +249,7 @@ def _list_quicklist_2(data: bytes, position: int, limits: EncodingLimits) -> tup
 
 
 def _list_listpack(data: bytes, start: int, fill: int) -> tuple[Value, int]:
-    """Read the only node of a list. Most lists are so short, and need no `Quicklist`."""
+    """Read a list that is stored as a single listpack, as most are. Returns it and the next position."""
     blob, position = read_string(data, start + 1)
     if not blob:
         raise short_read(position)
