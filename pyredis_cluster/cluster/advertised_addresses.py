@@ -21,8 +21,9 @@ from pyredis_cluster.config.announcing import ANY, SAME, AnnounceRule
 class AdvertisedAddresses:
     """Shows a client the nodes of this host at the address `host`, with `port_shift` added to their ports.
 
-    If `host` is empty, all nodes are shown at the addresses that they announce. Nodes of Valkey can announce
-    others for clients than for nodes. `family` says which of these this client gets; None: those for nodes.
+    If `host` is empty, all nodes are shown at the addresses that they announce. Valkey nodes can announce
+    separate IPv4 and IPv6 addresses for clients. `family` selects one of the two; with None, the client gets
+    the address that other nodes use.
     """
 
     host: str = ""

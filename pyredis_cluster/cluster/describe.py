@@ -150,7 +150,7 @@ def _auxiliary_fields(node: KnownNode, *, tls: bool) -> str:
     nodename = f",nodename={node.human_nodename}" if node.human_nodename else ""
     details = ""
     for detail, text in node.details.items():
-        # Leave out a zone that would make the file unreadable. Its node announces it again.
+        # Omit an availability zone that would make nodes.conf unreadable. Its node will announce it again.
         if detail.fits_in_file(text):
             details = f",{detail}={text}{details}"
     return f"{details}{other_port}{nodename},shard-id={node.shard_id}"

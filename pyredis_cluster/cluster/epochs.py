@@ -41,7 +41,7 @@ def resolve_collision(state: ClusterState, sender: KnownNode) -> None:
     me = state.myself
     if sender.config_epoch != me.config_epoch or not sender.is_primary or not me.is_primary:
         return
-    # A new epoch would take back the slots that this node is just handing over, so that has to wait.
+    # Take no new epoch while handing slots over to another node, because that would reclaim the slots.
     if sender.node_id <= me.node_id or state.granted:
         return
     me.config_epoch = state.next_epoch()

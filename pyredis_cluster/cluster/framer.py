@@ -30,7 +30,8 @@ class Framer:
     It buffers at most one message. The length limit depends on the message type. It is 1 MiB if `is_known`
     returns False for the sender's id, so that unknown peers cannot use up the memory.
 
-    With `reads_light`, Valkey's light messages are accepted. Their sender is that of the message before.
+    With `reads_light`, messages with Valkey's short ("light") header are accepted. They have no sender
+    id, so the sender of the previous message is assumed.
     """
 
     def __init__(
@@ -53,7 +54,7 @@ class Framer:
     def feed(self, data: bytes) -> Iterator[Message]:
         """Add received bytes and yield each message that they complete, in order.
 
-        Exhaust the iterator before calling `feed` again. Raises BusProtocolError at the first bytes that are
+        Exhaust the iterator before calling `feed` again. Raises BusProtocolError at the first bytes that form
         no message, after yielding the messages before them; close the link then.
         """
         buffer = self._buffer

@@ -22,14 +22,14 @@ _MAX_UINT32: Final = 0xFFFF_FFFF
 
 
 class BusProtocolError(ValueError):
-    """A peer sent bytes that are no message of the cluster bus. Its link must be closed."""
+    """A peer sent bytes that are not a valid cluster bus message. Its link must be closed."""
 
 
 class Header(NamedTuple):
     """The header of every message, which describes its sender.
 
     `primary` is "" if the sender is a primary. `ip` is "" if receivers should take the address from the
-    socket. A light header has only the type, and `sender` is "".
+    socket. Valkey's short ("light") header has only the type, and `sender` is "".
     """
 
     type: int
@@ -183,14 +183,14 @@ def encode(header: Header, body: Body = None) -> bytes:
 
 
 def encode_light(type_: MessageType, body: Published) -> bytes:
-    """The bytes of a message with Valkey's light header."""
+    """Encode a message with Valkey's short ("light") header, which does not describe the sender."""
     data = _encode_plain(body)
     total = wire.LIGHT_HEADER.size + len(data)
     return wire.LIGHT_HEADER.pack(wire.SIGNATURE, total, wire.PROTOCOL_VERSION, type_ | wire.LIGHT) + data
 
 
 def decode_light(data: bytes) -> Message:
-    """Decode a message whose light header `Framer` has checked. Raises BusProtocolError."""
+    """Decode a message with Valkey's short ("light") header, checked by `Framer`. Raises BusProtocolError."""
     type_ = wire.LIGHT_HEADER.unpack_from(data)[-1] & ~wire.LIGHT
     decode_body = _decode_module if type_ == MessageType.MODULE else _decode_published
     return Message(Header(type_, ""), decode_body(data, wire.LIGHT_HEADER.size))

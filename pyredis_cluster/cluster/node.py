@@ -87,7 +87,8 @@ class KnownNode:
     # The nodes that have reported this one as down, each with the time of its latest report.
     failure_reports: dict[KnownNode, int] = field(default_factory=dict)
     details: dict[wire.Detail, str] = field(default_factory=dict)
-    # None until the node has sent a PING or PONG, and always if this node is of version 7.2 or older.
+    # Whether the node runs Valkey. None until it has sent a PING or PONG, and always None if this server
+    # emulates Redis 7.2 or older.
     is_valkey: bool | None = None
 
     @property
@@ -141,7 +142,7 @@ class KnownNode:
 
 
 ClusterNode = KnownNode
-"""Another name of `KnownNode`, for programs that still use the one of the first release."""
+"""The former name of `KnownNode`, kept for compatibility."""
 
 
 @lru_cache(maxsize=256)

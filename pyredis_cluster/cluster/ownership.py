@@ -74,7 +74,7 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
     state.not_claimed.update(bitmap.bits(owned_bits & ~claimed_bits))
     took_all = lost_by_us > 0 and lost_by_us == claimed_bits.bit_count()
     if state.settings.is_valkey and claimant.is_valkey:
-        # Valkey tells a failover from a migration of all slots by the shard.
+        # Valkey compares shard ids to distinguish a failover from a migration of all slots.
         took_all = claimant.shard_id == me.shard_id
     _settle_loss(state, claimant, lost_by_us, took_all, lost_with_keys)
 

@@ -80,9 +80,10 @@ def redirect(state: ClusterState, slot: int, query: Query, *, tls: bool = False)
 
 
 def is_transfer(state: ClusterState, slot: int, name: str) -> bool:
-    """Whether the command `name` moves keys of a slot in the ordinary way, so that it may run here.
+    """Whether `name` is MIGRATE for a migrating slot or RESTORE-ASKING for an importing one.
 
-    `redirect` comes to the same result, but takes longer than these commands themselves.
+    False on a replica, for an unassigned slot, and while the cluster is down. This is a fast path: `redirect`
+    gives the same result, but takes longer than these commands themselves.
     """
     if not state.ok or state.slots[slot] is None or state.myself.is_replica:
         return False

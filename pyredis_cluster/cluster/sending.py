@@ -70,7 +70,7 @@ def broadcast(state: ClusterState, type_: MessageType, body: Body = None, *, mes
 def send_to_nodes(
     state: ClusterState, nodes: list[KnownNode], type_: MessageType, body: Body, message_flags: int = 0
 ) -> None:
-    """Send one message to those of `nodes` that have a link. Each form of it is encoded only once."""
+    """Send a message to each of `nodes` that has a link. It is encoded only once per header format."""
     links = [node.link for node in nodes if node.link is not None]
     if state.settings.is_valkey and isinstance(body, Published):
         light = encode_light(type_, body)
@@ -84,7 +84,10 @@ def send_to_nodes(
 
 
 def _reads_light(link: Link) -> bool:
-    """Whether the peer accepts light messages. They name no sender, so it must have answered on this link."""
+    """Whether messages with Valkey's short ("light") header may be sent on `link`.
+
+    That header has no sender id, so the peer must support it and must already have answered on this link.
+    """
     node = link.node
     return node is not None and bool(node.is_valkey) and node.pong_received_ms >= link.created_ms
 
@@ -117,7 +120,7 @@ def broadcast_pong(state: ClusterState, *, among_replicas: bool = False) -> None
     nodes = [node for node in state.nodes.values() if not node.flags & (wire.MYSELF | wire.HANDSHAKE)]
     if among_replicas:
         nodes = [node for node in nodes if node.primary is not None and node.primary in (me, me.primary)]
-    # Nodes of the same product get the same extensions.
+    # All Redis nodes get the same extensions, and so do all Valkey nodes.
     for is_valkey in (None, False, True):
         if alike := [node for node in nodes if node.is_valkey is is_valkey]:
             send_to_nodes(state, alike, MessageType.PONG, _gossip(state, alike[0]))

@@ -24,7 +24,7 @@ class EndpointType(Enum):
 class ClusterSettings:
     """One field per directive, with Redis's defaults. Ports that are not set are 0, texts "".
 
-    Some fields are no directives. `writable_delay_ms`: a primary that has just started keeps the state `fail`
+    Some fields have no directive. `writable_delay_ms`: a primary that has just started keeps the state `fail`
     for this time, so that it can learn of a failover that happened meanwhile. A higher value delays each
     start, a lower one risks writes to slots that another node has taken over. `sends_extensions` is false if
     `redis-version` is 6.2: nodes of that version drop a PING with extensions.
@@ -60,20 +60,20 @@ class ClusterSettings:
     gossip_percent: int = 10
     save_behavior: str = "sync"
     details: dict[Detail, str] = field(default_factory=dict)
-    """All details that this version knows, with the text that this node announces."""
+    """The client addresses, ports and availability zone that this node announces, if its version has them."""
 
-    # Subcommands of DEBUG set these.
+    # The following fields are set by subcommands of DEBUG.
     skips_random_pings: bool = False
     skips_reconnecting: bool = False
     closes_link_on_drop: bool = False
 
-    # These depend on the emulated version: see `server.cluster.settings`.
+    # The following fields depend on the emulated version: see `server.cluster.settings`.
     has_secret: bool = False
-    """Whether the nodes agree on a password for their own client connections."""
+    """Whether the nodes share an internal secret, with which they can log in to each other as clients."""
     is_valkey: bool = False
-    """Whether the node uses light messages, and follows the rules in `newer.shards`."""
+    """Whether the node uses Valkey's short bus headers, and continues slot migrations after a failover."""
     capabilities: int = 0
-    """The node flags `READS_…`."""
+    """The `wire.READS_…` flags with which this node announces the message formats that it understands."""
     votes_again: bool = False
     """Whether a primary may vote twice about the same primary within two node timeouts."""
     counts_failures: bool = False

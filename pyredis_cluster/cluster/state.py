@@ -72,7 +72,7 @@ class ClusterState:
         # They stay assigned to the old owner, which redirects clients to the new one. But this node no longer
         # tells other nodes who owns them.
         self.not_claimed: set[int] = set()
-        # Node id → the slots (as bits) that this node has allowed it to take, in atomic slot migrations.
+        # Id of the target of an atomic slot migration → the slots (as bits) that it may now take over.
         self.granted: dict[str, int] = {}
         self.served = ServedSlots()
 

@@ -109,7 +109,7 @@ LIGHT_TYPES: Final = frozenset(LIGHT | type_ for type_ in (*PUBLISHING, MessageT
 
 
 class ExtensionType(IntEnum):
-    """Types of ping extensions in Redis 7.2. `newer.extensions` describes `NEWER_EXTENSIONS`."""
+    """Types of ping extensions in Redis 7.2. The module `newer.extensions` describes later ones."""
 
     HOSTNAME = 0
     HUMAN_NODENAME = 1
@@ -121,7 +121,10 @@ NEWER_EXTENSIONS: Final = range(4, 9)
 
 
 class Detail(StrEnum):
-    """What a node of Valkey can announce for clients. The values are the names in nodes.conf."""
+    """A value that a Valkey node announces: an address or port for clients, or its availability zone.
+
+    The enum values are the field names in nodes.conf.
+    """
 
     IPV4 = "client-ipv4"
     IPV6 = "client-ipv6"
@@ -131,7 +134,7 @@ class Detail(StrEnum):
 
     @property
     def is_port(self) -> bool:
-        """Whether the text of this detail is a port number."""
+        """Whether the announced value is a port number."""
         return self.endswith("-port")
 
     @staticmethod
@@ -151,7 +154,8 @@ NOADDR: Final = 64
 MEET: Final = 128
 MIGRATE_TO: Final = 256
 NOFAILOVER: Final = 512
-# With these flags, a node of Valkey says what it understands. Valkey 8.0 and later always set the second.
+# Flags for the message formats that a Valkey node understands. Valkey 8.0 and later always set
+# READS_LIGHT_PUBLISH.
 READS_EXTENSIONS: Final = 1024
 READS_LIGHT_PUBLISH: Final = 2048
 READS_LIGHT_MODULE: Final = 4096

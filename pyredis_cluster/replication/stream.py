@@ -30,7 +30,7 @@ _bulk_header = re.compile(rb"\$(\d{1,19})\r\n").match
 
 
 class _StrictStream(StrictParser):
-    """Rejects inline requests: a primary sends none, so that they are a sign of lost or misread bytes."""
+    """Rejects inline requests: a primary sends none, so they are a sign of lost or misread bytes."""
 
     __slots__ = ()
 

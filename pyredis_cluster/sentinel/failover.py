@@ -176,7 +176,10 @@ def _promote(state: SentinelState, master: Master) -> None:
 
 
 def _hand_over(state: SentinelState, master: Master, replica: Replica) -> bool:
-    """Tell the master to give its role to `replica`. Returns whether that was sent. Aborts if it is late."""
+    """Send FAILOVER to the master, so that it hands its role to `replica`. Returns whether it was sent.
+
+    Aborts the failover if too little of `failover-timeout` is left.
+    """
     left_ms = master.failover_timeout_ms - (state.now_ms - master.failover_state_change_ms)
     if left_ms < _LEAST_HANDOVER_MS:
         _abort(state, master, b"-failover-abort-master-timeout")

@@ -148,7 +148,7 @@ def _see_master(state: SentinelState, replica: Replica) -> None:
 
 
 def _see_replica(state: SentinelState, replica: Replica) -> None:
-    """Correct a replica that follows the wrong master, or is stuck in its command FAILOVER.
+    """Correct a replica that follows the wrong master, or is stuck in a FAILOVER command.
 
     During a failover, also record whether the replica already follows the new master.
     """

@@ -158,7 +158,7 @@ class DataInstance(Instance):
         self.role_reported: Role = self.role
         self.role_reported_ms = now_ms
         self.is_handing_over: bool | None = None
-        """Whether INFO shows that its command FAILOVER is running. None if unknown, and before Valkey 9."""
+        """Whether the instance's INFO shows a running FAILOVER. None if unknown, and before Valkey 9."""
         # The following values come from INFO of a replica.
         self.master_host: bytes | None = None
         self.master_port = 0

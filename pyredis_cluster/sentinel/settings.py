@@ -13,7 +13,8 @@ class SentinelSettings:
 
     `port` is announced to other sentinels unless `sentinel announce-port` is set. With `tls-replication` it
     is the TLS port. `password` is `requirepass`, None if it is not set; sentinels use it for each other
-    unless `sentinel sentinel-pass` is set. `log_level` is for SENTINEL CONFIG GET. `version` is emulated.
+    unless `sentinel sentinel-pass` is set. `log_level` is for SENTINEL CONFIG GET.
+    `version` is the emulated server version.
 
     The other fields are constants in Redis, and only tests lower them. `max_desync_ms` is the maximum of the
     random delay before a failover, which keeps sentinels from starting at the same moment.
@@ -28,6 +29,6 @@ class SentinelSettings:
     version: Version = DEFAULT
 
     def option_name(self, word: bytes) -> bytes:
-        """The name that Redis has for an option of a master, in lower case."""
+        """Normalize an option name: lower case, and Valkey's `primary-reboot` as `master-reboot`."""
         name = word.lower()
         return name.replace(b"primary-reboot", b"master-reboot") if is_valkey(self.version) else name

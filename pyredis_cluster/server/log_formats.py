@@ -15,13 +15,13 @@ _ROLES = {"X": "sentinel", "C": "primary", "M": "primary", "S": "replica"}
 
 
 class LogFormat:
-    """Formats log lines as the configuration says at that moment."""
+    """Formats log lines according to the current `log-format` and `log-timestamp-format`."""
 
     def __init__(self, config: Config) -> None:
         self._config = config
 
     def time(self, unix_ns: int) -> str | None:
-        """The time of a line; None if it has the layout of Redis."""
+        """The timestamp for a log line; None if the default format of Redis is configured."""
         unix_ms = unix_ns // 1_000_000
         match self._config.text("log-timestamp-format"):
             case "milliseconds":
@@ -32,7 +32,11 @@ class LogFormat:
         return None
 
     def line(self, role: str, time: str, mark: str, message: str) -> str | None:
-        """A line without its end; None if it has the layout of Redis, whose `role` and `mark` are given."""
+        """A log line as logfmt or JSON, without line break; None if the default format is configured.
+
+        `role` and `mark` are the characters for role and log level in the default format, such as `M` and
+        `*`.
+        """
         pid, role, level = os.getpid(), _ROLES[role], _LEVELS[mark]
         match self._config.text("log-format"):
             case "logfmt":

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class LoopLoad:
-    """Adds what the event loop has done to the statistics of one server."""
+    """Records the iterations and the busy time of the event loop in the statistics of one server."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -22,7 +22,7 @@ class LoopLoad:
         self._thread_ns = time.thread_time_ns()
 
     def update(self, now_ms: int) -> None:
-        """Add everything since the last call to the statistics."""
+        """Add the event loop's iterations and busy time since the last call to the statistics."""
         server = self._server
         statistics, table, cron = server.state.statistics, server.state.table, server.cron
         rounds = server.network.rounds
@@ -33,7 +33,7 @@ class LoopLoad:
         new_cycles = max(cycles - self._cycles, 0)
         new_commands = max(commands - self._commands, 0)
         new_commands_ns = max(commands_ns - self._commands_ns, 0)
-        # A command may have waited, for example for the disk. That is no CPU time, but keeps the loop busy.
+        # A command may have waited, for example for the disk. That uses no CPU time, but blocks the loop.
         busy_ns = max(thread_ns - self._thread_ns, new_commands_ns)
         statistics.loop_cycles += new_cycles
         statistics.loop_busy_ns += busy_ns

@@ -167,7 +167,7 @@ class _Target(asyncio.Protocol):
         self._is_taking = True
         self._database = _NO_DATABASE
         self._fd: int | None = None
-        """The socket, unless its data is encrypted."""
+        """The file descriptor of the socket, for blocking I/O. Not set with TLS."""
         self._unsent: bytes | None = None
         """After `run_blocking` has given up: the rest of its requests, which `run` must send."""
         self.used_ms = 0
@@ -201,7 +201,7 @@ class _Target(asyncio.Protocol):
             self._buffer += data
 
     def _preamble(self, request: Migration) -> list[Request]:
-        """AUTH and SELECT, as far as they are needed."""
+        """The AUTH and SELECT commands, if any, that must be sent before the RESTORE commands."""
         preamble: list[Request] = [[b"AUTH", *request.auth]] if request.auth else []
         if self._database != request.database:
             preamble.append([b"SELECT", b"%d" % request.database])

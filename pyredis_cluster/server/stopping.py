@@ -26,7 +26,8 @@ class Stopping:
         self.on_resume: list[Callable[[], None]] = []
         """Callbacks that run when a shutdown is given up, and the server goes on."""
         self.on_signal: list[Callable[[tuple[str, ...]], None]] = []
-        """Callbacks that get the words of `shutdown-on-sig…` before a signal starts the shutdown."""
+        """Callbacks that run before a signal starts the shutdown. They get the options in
+        `shutdown-on-sigint` or `shutdown-on-sigterm`."""
         self.on_kill: list[Callable[[], None]] = []
         """Callbacks that `kill` runs while the sockets are still open."""
         self.is_requested = False

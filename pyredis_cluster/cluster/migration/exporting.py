@@ -1,8 +1,8 @@
 """The source of an atomic slot migration.
 
 1. It sends a snapshot of the slots, then their changes, and serves clients meanwhile.
-2. On REQUEST-PAUSE it pauses writes, as soon as little enough waits to be sent, and says PAUSED.
-3. On REQUEST-FAILOVER it says FAILOVER-GRANTED. From now on the target may own the slots at any moment, so
+2. On REQUEST-PAUSE it pauses writes, as soon as the unsent data is within the limit, and sends PAUSED.
+3. On REQUEST-FAILOVER it sends FAILOVER-GRANTED. From now on the target may own the slots at any moment, so
    only the cluster bus or the end of the pause can end the job.
 4. It deletes its keys when the bus says that the target owns the slots.
 """
@@ -26,7 +26,7 @@ from pyredis_cluster.protocol.command_stream import Request
 
 
 class Export(Job):
-    """Gives slots of this node to another primary."""
+    """An outgoing migration: moves slots of this node to another primary."""
 
     is_import = False
     _pause_end_ms = 0
@@ -83,10 +83,11 @@ class Export(Job):
         self._become(Phase.GRANTED)
 
     def _revoke(self) -> None:
-        """Outbid a claim that the target may have saved just before it died or was cut off.
+        """Take a higher config epoch to keep the slots, after the target has failed to announce its takeover.
 
-        When it comes back, that claim would undo all writes from now on. This is only safe if most primaries
-        were in touch meanwhile, since they would have reported a claim that they know of.
+        The target may have saved its claim to the slots just before it crashed or was cut off. On its return,
+        that claim would discard all later writes. The epoch is only raised if most primaries were reachable
+        meanwhile, because they would have reported a claim that had reached them.
         """
         state, granted_ms = self._state, self.updated_ms
         in_touch = [

@@ -1,8 +1,8 @@
 """The target of an atomic slot migration.
 
 1. It runs the commands that the source sends, and hides their keys from clients.
-2. After SNAPSHOT-EOF it says REQUEST-PAUSE, and after PAUSED it says REQUEST-FAILOVER. Before each, it waits
-   until its replicas and its disk have the keys, because the source is about to delete them.
+2. After SNAPSHOT-EOF it sends REQUEST-PAUSE, and after PAUSED it sends REQUEST-FAILOVER. Before each, it
+   waits until its replicas and its disk have the keys, because the source is about to delete them.
 3. On FAILOVER-GRANTED it claims the slots with a new epoch, unless the source may be taking writes again.
 4. After a failure it deletes the keys.
 """
@@ -18,17 +18,17 @@ from pyredis_cluster.cluster.sending import broadcast_pong
 from pyredis_cluster.protocol.numbers import integer_or_none
 
 _COPIES_MS: Final = 1500
-"""The longest wait for replicas and disk. A replica that hangs must not prevent migrations."""
+"""The time limit for imported keys to reach replicas and disk, so that a hung replica blocks no migration."""
 
 
 class Import(Job):
-    """Takes slots from another primary."""
+    """An incoming migration: moves slots of another primary to this node."""
 
     is_import = True
     confirming_since_ms: int | None = None
-    """Since when the job waits to send its next request; None if it is the source's turn."""
+    """When the job began to wait for its replicas and disk; None while it waits for the source."""
     _pause_end_ms = 0
-    """The earliest time at which the source can resume writes after a grant."""
+    """The earliest time at which the source can resume writes after FAILOVER-GRANTED."""
     _source_epoch = 0
 
     def begin(self) -> None:

@@ -1,4 +1,4 @@
-"""What both ends of an atomic slot migration have in common: phases, handshake, heartbeat and the end.
+"""The state machine (job) that source and target of an atomic slot migration both build on.
 
 A job gets events (`connected`, `replied`, `received`, `advance`) and adds what the server must do to
 `effects`. The phases and messages are those of Valkey 9 (cluster_migrateslots.c).
@@ -21,7 +21,7 @@ _ACK_INTERVAL_MS: Final = 1000
 
 
 class Phase(Enum):
-    """How far a job has come. The values are the states in CLUSTER GETSLOTMIGRATIONS."""
+    """The current step of a migration. The values are the states in CLUSTER GETSLOTMIGRATIONS."""
 
     CONNECTING = "connecting"
     AUTHENTICATING = "reading-auth-response"
@@ -37,7 +37,7 @@ class Phase(Enum):
     RECEIVING = "receiving-snapshot"
     WAITING_FOR_PAUSE = "waiting-for-paused"
     REQUESTED = "failover-requested"
-    # At both, and at their replicas:
+    # At source and target, and at their replicas:
     GRANTED = "failover-granted"
     TRACKING = "occurring-on-primary"
     CLEANING_UP = "cleaning-up"
@@ -45,7 +45,7 @@ class Phase(Enum):
 
 
 class Outcome(Enum):
-    """Why a job has ended. Each product has its own texts for these."""
+    """Why a migration has ended. Redis and Valkey each have their own messages for these reasons."""
 
     SUCCESS = auto()
     CANCELLED = auto()
@@ -77,7 +77,7 @@ class Action(Enum):
     SEND_KEYS = auto()
     """Send a snapshot of the slots, call `snapshot_sent`, and then send all changes since its start."""
     CONFIRM_COPIES = auto()
-    """Find out when replicas and disk have all keys that were imported so far: see `Facts`."""
+    """Start checking whether replicas and disk have all keys imported so far. `Facts` reports the result."""
     TRIM = auto()
     """Delete the keys in those slots of the job that this node does not own."""
     ANNOUNCE = auto()
@@ -90,7 +90,7 @@ class Limits(NamedTuple):
     silence_ms: int
     pause_ms: int
     lag_bytes: int
-    """Writes are only paused when no more than this waits to be sent; -1 for any amount."""
+    """The source pauses writes only when at most this many bytes are unsent; -1 means no limit."""
     log_length: int
 
 
@@ -103,15 +103,15 @@ class Facts(NamedTuple):
     may_write: bool = True
     """False during any pause of writes."""
     is_copied: bool = True
-    """Whether the replicas have the keys, and the disk if every write must be on it."""
+    """Whether the imported keys have reached all replicas and, with `appendfsync always`, the disk."""
     is_on_disk: bool = True
-    """Whether the AOF has the keys on disk, if it is ever synced."""
+    """Whether the imported keys are synced to the AOF. True without an AOF or with `appendfsync no`."""
     has_turn: bool = True
-    """Whether an import may ask for the pause: see `Migrations.has_turn`."""
+    """Whether an import may ask its source to pause writes without risking a deadlock."""
 
 
 def sync_request(*words: bytes) -> Request:
-    """A message from one node of a migration to another."""
+    """Build a CLUSTER SYNCSLOTS request with these arguments, for another node."""
     return [b"CLUSTER", b"SYNCSLOTS", *words]
 
 
@@ -189,7 +189,7 @@ class Job:
             self.begin()
 
     def begin(self) -> None:
-        """Start the work, now that both nodes have agreed to it."""
+        """Start the migration, now that both nodes have agreed to it."""
         raise NotImplementedError
 
     def received(self, message: bytes, arguments: Sequence[bytes] = ()) -> None:
@@ -198,12 +198,12 @@ class Job:
             self.abort(Outcome.UNEXPECTED)
 
     def review(self) -> None:
-        """End the job if the owners of its slots no longer fit it."""
+        """End the migration if its source no longer owns all of its slots."""
         if not self.is_owner(self.source):
             self.end(Outcome.OWNER_CHANGED)
 
     def advance(self, limits: Limits, facts: Facts) -> None:
-        """Check timeouts, and take the steps for which the job has waited."""
+        """Check timeouts, send a heartbeat if one is due, and enter the next phase if `facts` allow it."""
         now_ms = self._state.now_ms
         if self.phase is Phase.CLEANING_UP:
             if facts.may_write:
@@ -226,7 +226,7 @@ class Job:
         self.end(outcome, detail)
 
     def end(self, outcome: Outcome, detail: str = "") -> None:
-        """Give the job its outcome, unless it has one. It may still have to delete keys."""
+        """Record why the migration ends, disconnect, and start the clean-up. Later calls do nothing."""
         if self.outcome is not None:
             return
         self.outcome, self.detail = outcome, detail
@@ -238,7 +238,7 @@ class Job:
         raise NotImplementedError
 
     def close(self) -> None:
-        """Finish a job that has its outcome."""
+        """Mark the migration as ended after its clean-up, and tell the replicas if they know of it."""
         self._become(Phase.ENDED)
         if self.is_announced:
             self.effects.append(Action.ANNOUNCE)

@@ -1,4 +1,4 @@
-"""All atomic slot migrations of one node. A subclass for each product adds its arguments and texts."""
+"""All atomic slot migrations of one node. Subclasses add the command syntax and texts of Redis and Valkey."""
 
 from __future__ import annotations
 
@@ -23,16 +23,12 @@ _J = TypeVar("_J", bound=Job)
 
 
 def encoded(text: str) -> bytes:
-    """Text for a reply or request. Arguments that were decoded as Latin-1 get their bytes back."""
+    """Encode text for a reply or request as Latin-1, which restores the bytes of decoded arguments."""
     return text.encode("latin-1", "replace")
 
 
 class Migrations(ABC):
-    """The jobs of a node.
-
-    `start`, `cancel`, `status`, `check_setslot`, `noted_in` and `loaded` do what the interface
-    `SlotMigrations` says.
-    """
+    """The incoming and outgoing slot migrations (jobs) of one node."""
 
     import_flags: bytes
     export_flags: bytes
@@ -63,7 +59,7 @@ class Migrations(ABC):
 
     @property
     def announced(self) -> list[Job]:
-        """The unfinished jobs of which replicas know. Only these can have keys at the target."""
+        """The unfinished migrations whose start was sent to replicas. No others have transferred keys yet."""
         return [job for job in self.unfinished if job.is_announced]
 
     def hidden_slots(self) -> frozenset[int]:
@@ -71,15 +67,15 @@ class Migrations(ABC):
         return frozenset().union(*(job.slots for job in self.announced if job.is_import))
 
     def has_turn(self, job: Job) -> bool:
-        """Whether the import `job` may ask its source to pause.
+        """Whether the import `job` may ask its source to pause writes.
 
-        A paused node does not go on with its imports. So nodes that give slots to each other would wait for
-        each other, if they did not all follow the same order: that of the names.
+        A paused node does not continue its imports, so two nodes that migrate slots to each other could
+        deadlock. To prevent that, an import waits for this node's exports whose names sort before its own.
         """
         return not any(isinstance(other, Export) and other.name < job.name for other in self.unfinished)
 
     def review(self, *, is_primary: bool) -> None:
-        """End the jobs that no longer fit this node's role or the owners of their slots."""
+        """End the migrations that a change of this node's role or of slot ownership has made obsolete."""
         for job in self.unfinished:
             if job.phase is Phase.TRACKING:
                 if is_primary:
@@ -121,7 +117,7 @@ class Migrations(ABC):
 
     @abstractmethod
     def limits(self) -> Limits:
-        """The current values of the directives."""
+        """The timeouts and the lag limit for migrations, from the current configuration."""
 
     @abstractmethod
     def accept(self, words: Sequence[bytes]) -> Job | None:
@@ -137,36 +133,36 @@ class Migrations(ABC):
 
     @abstractmethod
     def trim_request(self, ranges: Ranges) -> Request | None:
-        """The command that deletes all keys in these slots, if the product has one."""
+        """The command that deletes all keys in these slots, or None if the emulated server has none."""
 
     @abstractmethod
     def state_of(self, job: Job) -> str:
-        """The product's name for the phase or outcome of a job."""
+        """The name that the emulated server (Redis or Valkey) shows for the phase or outcome of a job."""
 
     @abstractmethod
     def message_of(self, job: Job) -> str:
-        """The product's text for the failure of a job; empty if it has not failed."""
+        """The emulated server's error message for a failed job; empty if the job has not failed."""
 
     @abstractmethod
     def start(self, words: Sequence[bytes]) -> list[str]:
-        """Begin migrations."""
+        """Start the migrations that the arguments describe. Returns their names. Raises CommandError."""
 
     @abstractmethod
     def cancel(self, name: str | None) -> int:
-        """Cancel migrations."""
+        """Cancel the migration `name`, or all if it is None. Returns their number. Raises CommandError."""
 
     @abstractmethod
     def status(self, name: str | None) -> list[Reply]:
-        """Describe migrations."""
+        """The status reply for the migration `name`, or for all if it is None, the newest first."""
 
     @abstractmethod
     def check_setslot(self, slot: int | None) -> None:
-        """Refuse CLUSTER SETSLOT during a migration."""
+        """Raise CommandError if a migration forbids CLUSTER SETSLOT. `slot` is None for an invalid slot."""
 
     @abstractmethod
     def noted_in(self, options: RdbOptions) -> RdbOptions:
-        """Add the unfinished migrations to the options of RDB data."""
+        """A copy of `options` with which the RDB data also records the unfinished migrations."""
 
     @abstractmethod
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
-        """Track the unfinished migrations in RDB data."""
+        """Register the unfinished migrations in loaded RDB data: Valkey's `imports` or Redis's `task`."""

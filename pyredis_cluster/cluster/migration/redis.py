@@ -95,7 +95,7 @@ class _Task:
 
 
 class RedisMigrations(Migrations):
-    """CLUSTER MIGRATION and CLUSTER SYNCSLOTS."""
+    """The slot migrations of a Redis node. Implements CLUSTER MIGRATION and CLUSTER SYNCSLOTS."""
 
     import_flags = b"oI"
     export_flags = b"gI"
@@ -104,7 +104,7 @@ class RedisMigrations(Migrations):
     def __init__(self, state: ClusterState, config: Config) -> None:
         super().__init__(state, config)
         self._tasks: list[_Task] = []
-        """The newest first."""
+        """The current and past migration tasks, the newest first."""
 
     def limits(self) -> Limits:
         integer = self._config.integer
@@ -290,7 +290,10 @@ class RedisMigrations(Migrations):
             self._follow(words[-1])
 
     def _follow(self, note: bytes) -> None:
-        """Track the primary's task, or its end. Raises CommandError unless `note` is like one of `_note`."""
+        """Record the state of a migration that this node's primary reports.
+
+        `note` is `name:source:target:operation:state:slots`. Raises CommandError if it is malformed.
+        """
         try:
             name, source, target, operation, state, slots = note.decode("latin-1").split(":")
         except ValueError:
@@ -319,7 +322,7 @@ class RedisMigrations(Migrations):
         return replace(options, notes=[*options.notes, *notes])
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
-        with suppress(CommandError):  # like any auxiliary field that is missing or not understood
+        with suppress(CommandError):  # a missing or malformed AUX field is ignored
             self._follow(task)
 
 

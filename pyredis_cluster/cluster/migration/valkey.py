@@ -63,7 +63,10 @@ _MESSAGES: Final[Mapping[Outcome | None, str]] = {
 
 
 class ValkeyMigrations(Migrations):
-    """CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS, CANCELSLOTMIGRATIONS and SYNCSLOTS."""
+    """The slot migrations of a Valkey node.
+
+    Implements CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS, CANCELSLOTMIGRATIONS and SYNCSLOTS.
+    """
 
     import_flags = b"i"
     export_flags = b"E"
@@ -131,7 +134,7 @@ class ValkeyMigrations(Migrations):
         return Export(state, state.random_id(), ranges, state.myself.node_id, target.node_id)
 
     def _parse_ranges(self, rest: deque[bytes], *, of_one_owner: bool = True) -> Ranges:
-        """Take pairs of slots from the arguments, up to the next word. Raises CommandError."""
+        """Consume slot ranges (first, last) from `rest`, up to the first non-number. Raises CommandError."""
         ranges: list[tuple[int, int]] = []
         seen: set[int] = set()
         while rest and integer_or_none(rest[0]) is not None:

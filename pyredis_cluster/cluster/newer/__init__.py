@@ -1,1 +1,1 @@
-"""What nodes do only in versions after 7.2. A node of an older version imports none of these modules."""
+"""Cluster behaviour of versions after 7.2. A node of an older version imports none of these modules."""

@@ -8,7 +8,7 @@
        8                    availability zone
 
 Texts end with a NUL byte, ports have 2 bytes, and the secret has 40. A real server misreads type 4 of the
-other product, so this node exchanges it only with nodes of its own.
+other product, so this node exchanges type 4 only with nodes of the product that it emulates.
 """
 
 from __future__ import annotations
@@ -38,7 +38,11 @@ def extensions_for(state: ClusterState, receiver: KnownNode | None) -> tuple[Raw
 
 
 def handle_extensions(state: ClusterState, sender: KnownNode, extensions: tuple[RawExtension, ...]) -> None:
-    """Store the details that a node of Valkey announces. Of two secrets, keep the lower one."""
+    """Store the client addresses, ports and availability zone that a Valkey node announces.
+
+    A Redis node announces its internal secret instead. This node adopts that secret if it sorts before its
+    own, so that all nodes agree on one.
+    """
     values = dict(extensions)
     details = {}
     if sender.is_valkey:

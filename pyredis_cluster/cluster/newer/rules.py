@@ -1,4 +1,4 @@
-"""The points at which a node of Redis 8 or Valkey does more than one of Redis 7.2."""
+"""Hooks for the cluster bus behaviour that Redis 8 and Valkey add to Redis 7.2."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyredis_cluster.cluster.state import ClusterState
 
 
 class NewerRules:
-    """The object in `ClusterState.newer`, through which the other modules reach this package."""
+    """The hooks that the cluster logic calls, through `ClusterState.newer`, in versions after 7.2."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
@@ -21,17 +21,17 @@ class NewerRules:
         return extensions_for(self._state, receiver)
 
     def before_gossip(self, sender: KnownNode, header: Header) -> None:
-        """Note the product of `sender`, on which the answer to its message depends."""
+        """Record whether `sender` is Redis or Valkey, because the answer to its message depends on that."""
         sender.is_valkey = bool(header.flags & wire.READS_LIGHT_PUBLISH)
 
     def after_gossip(self, sender: KnownNode, header: Header, extensions: Extensions) -> None:
-        """Act on a PING, PONG or MEET after all that Redis 7.2 does with it."""
+        """Handle newer extensions and shard changes in a PING, PONG or MEET, after the usual processing."""
         handle_extensions(self._state, sender, extensions.newer)
         # Without a shard id in the message, the stored one may be outdated.
         if self._state.settings.is_valkey and extensions.shard_id:
             follow_shard(self._state, sender, header)
 
     def slots_taken(self, owner: KnownNode, taken: int) -> None:
-        """Act on a claim by which `owner` has got these slots, which are given as bits."""
+        """In Valkey, end migrations of the slots `taken` (bits) if `owner` is outside their source shard."""
         if self._state.settings.is_valkey:
             end_marks(self._state, owner, taken)

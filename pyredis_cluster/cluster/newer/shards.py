@@ -27,7 +27,12 @@ _MARK: Final = re.compile(rb"([0-9]{1,5})([<>])([a-z0-9]{40}),")
 
 
 def follow_shard(state: ClusterState, sender: KnownNode, header: Header) -> None:
-    """Apply rules 2, 4 and 5 after the rest of a PING, PONG or MEET was handled. O(marks)."""
+    """Update slot migrations and this node's role after a PING, PONG or MEET. O(moving slots).
+
+    If `sender` has replaced a primary, migrations continue with `sender`; if that happened in this node's
+    shard and the shard has no slots, this node becomes its replica. This node also takes the slots that it is
+    importing from `sender` and that `sender` no longer claims.
+    """
     if not sender.is_primary or header.config_epoch < sender.config_epoch:
         return
     for marks in (state.migrating_to, state.importing_from):
@@ -50,7 +55,10 @@ def _has_replaced(primary: KnownNode, former: KnownNode) -> bool:
 
 
 def end_marks(state: ClusterState, owner: KnownNode, taken: int) -> None:
-    """Apply rule 3 after `owner` has taken these slots, which are given as bits."""
+    """Clear the migrating or importing state of the slots `taken` (bits) that have left their source shard.
+
+    `owner` is the new owner of these slots.
+    """
     for marks in (state.migrating_to, state.importing_from):
         for slot, node in list(marks.items()):
             source = node if marks is state.importing_from else state.myself
@@ -59,14 +67,17 @@ def end_marks(state: ClusterState, owner: KnownNode, taken: int) -> None:
 
 
 def describe_marks(state: ClusterState) -> bytes:
-    """The marks as the RDB field `cluster-slot-states` has them: `5<SOURCE,7>TARGET,`."""
+    """Encode importing and migrating slots for the RDB field `cluster-slot-states`: `5<SOURCE,7>TARGET,`."""
     tables = (("<", state.importing_from), (">", state.migrating_to))
     marks = [f"{slot}{sign}{node.node_id}," for sign, table in tables for slot, node in table.items()]
     return "".join(marks).encode()
 
 
 def load_marks(state: ClusterState, text: bytes) -> None:
-    """Replace all marks by those from `describe_marks` of the primary, except those about unknown nodes."""
+    """Replace the importing and migrating slot states by `text`, the primary's `cluster-slot-states` field.
+
+    Entries that name unknown nodes are skipped.
+    """
     state.close_all_slots()
     for slot, sign, node_id in _MARK.findall(text):
         if int(slot) < SLOT_COUNT:

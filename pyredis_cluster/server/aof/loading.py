@@ -42,7 +42,7 @@ _OF_OTHER_VERSIONS: Final = {
     **dict.fromkeys(("hsetex", "hpexpireat"), b"ERR"),
     "xadd": b"ERR Invalid stream ID",
 }
-"""For commands whose options or payloads differ between versions: how the error for unknown ones begins.
+"""By command: the start of the error that it gives for an option or payload of another server version.
 
 Redis skips such a command, and its next rewrite makes the loss permanent. This server refuses to start.
 """
@@ -165,7 +165,7 @@ class _FileSession(ReplaySession):
         """Do nothing, so that the commands after a QUIT in the file are still run."""
 
     def let_others_go_on(self) -> None:
-        """Serve other clients for a moment, without taking their errors for errors in the file."""
+        """Serve other clients for a moment. Their errors are not treated as errors in the AOF."""
         self.server.on_error = None
         self._pause()
         self.server.on_error = self._note_error
@@ -321,7 +321,7 @@ class _FileLoading:
         self._server.state.statistics.unexpected_error_replies += 1
 
     def _advice_against_loss(self, command: str, error: CommandError) -> str | None:
-        """How to load the file, if the error shows that another kind of server wrote it; otherwise None."""
+        """Advice on loading the AOF if `error` shows that another kind of server wrote it; otherwise None."""
         if command == "select" and self._server.config.flag("cluster-enabled"):
             return "start with the valkey-version and cluster-databases that wrote the file"
         if error.message.startswith(_OF_OTHER_VERSIONS.get(command, ())):
@@ -329,7 +329,7 @@ class _FileLoading:
         return None
 
     def _bad_format(self, valid_up_to: int) -> str:
-        """The log line for a damaged file; `valid_up_to` is the offset behind its last good command."""
+        """The log line for a damaged file; `valid_up_to` is the offset after its last good command."""
         text = f"Bad file format reading the append only file {self._name}"
         if not self._is_last:
             return f"{text} at offset {valid_up_to}: restore the file from a backup"
@@ -361,7 +361,10 @@ class _FileLoading:
         raise StartError
 
     def _truncate(self, size: int, directive: str) -> bool:
-        """Shorten the file, as `directive` allows. Return False for an error, which is logged."""
+        """Truncate the file to `size` bytes, and log that `directive` allowed this.
+
+        Return False for an error, which is logged.
+        """
         try:
             self._server.disk.truncate(self._directory.path(self._name), size)
         except OSError as error:

@@ -484,14 +484,14 @@ class ClientConnection(asyncio.Protocol):
             self._receiver.lost()
 
     def _break_cycles(self, session: Session) -> None:
-        """Let Python free a client without the garbage collector, from which it may have been exempted."""
+        """Break the reference cycles of a closed client, because the garbage collector may never visit it."""
         self.session = self._transport = self._broken = session.transaction = None
         self._parse = self._parser.parse
         del session.call.session
 
 
 def _has_running_command(session: Session) -> bool:
-    """Whether a command of the client may go on after it has left, such as MIGRATE or a script."""
+    """Whether a command, such as MIGRATE or a script, may still run after its client has disconnected."""
     return bool(
         session.gate & (gate.GATE_FROZEN | gate.GATE_BUSY | gate.GATE_DEBUG_COPY | gate.GATE_DEBUG_SYNC)
         or (session.blocked is not None and not session.blocked.places)

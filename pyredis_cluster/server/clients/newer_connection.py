@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class _CountingTransport:
-    """Stands for a transport, and adds the bytes that are written to it to a session's total."""
+    """Wraps a transport, and adds the size of each write to the session's count of sent bytes."""
 
     def __init__(self, transport: asyncio.Transport, session: Session) -> None:
         self._transport = transport
@@ -31,7 +31,7 @@ class _CountingTransport:
 
 
 class NewerConnection(ClientConnection):
-    """A connection with byte counters and `tls-auth-clients-user`."""
+    """A client connection that counts its bytes, and can log the client in by its TLS certificate."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Called by asyncio for a new connection. Registers the client or refuses it."""
@@ -62,7 +62,10 @@ class NewerConnection(ClientConnection):
 
 
 def _names_in(certificate: dict[str, Any], field: str) -> list[bytes]:
-    """The first common name of a certificate for `CN`, all its URIs for `URI`, and no name for `off`."""
+    """The user names in a certificate: its first common name if `field` is `CN`, all its URIs if it is `URI`.
+
+    Empty if `field` is `off`.
+    """
     if field == "CN":
         subject = [pair for part in certificate.get("subject", ()) for pair in part]
         return [name.encode() for kind, name in subject if kind == "commonName"][:1]

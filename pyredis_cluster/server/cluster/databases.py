@@ -1,4 +1,4 @@
-"""How Valkey 9 looks at a request for a slot that is moving, since its keys can be in several databases.
+"""Finds the keys of a request for a migrating slot in Valkey 9, where a cluster has several databases.
 
 Source: getNodeByQuery of Valkey.
 """

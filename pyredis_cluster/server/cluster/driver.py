@@ -146,7 +146,7 @@ class ClusterDriver(Cluster):
         self.tick()
 
     def adopt_marks(self, marks: bytes) -> None:
-        """Called after a full sync with the primary's marks of moving slots. Only Valkey uses them."""
+        """Copy the primary's migrating and importing slot states after a full sync. Only Valkey does this."""
 
     def wake(self) -> None:
         """Read the bus again after a freeze, and ask other nodes for changes before clients are served."""
@@ -239,7 +239,10 @@ class ClusterDriver(Cluster):
             self._before_replies(self._stop_unsaved)
 
     def _stop_unsaved(self) -> None:
-        """Drop all clients with their collected replies, which may confirm an unsaved change, and stop."""
+        """Stop the node because nodes.conf could not be saved.
+
+        Clients are closed without their pending replies, which might confirm the unsaved change.
+        """
         for session in list(self._state.sessions.values()):
             session.close(after_flush=False)
         if self._is_started:

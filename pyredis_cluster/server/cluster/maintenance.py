@@ -1,7 +1,7 @@
 """Turns the changes of a cluster node into maintenance notifications for its clients.
 
 Clients relax their timeouts from SMIGRATING to SMIGRATED, and some count both. So each SMIGRATING is followed
-by exactly one SMIGRATED. If the slots have stayed, it names this node as their target.
+by exactly one SMIGRATED. If the slots did not move, SMIGRATED names this node as their target.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 class ClusterMaintenance:
-    """Announces the manual failovers of one node, and the slots that leave it. Slots are bits of integers."""
+    """Notifies clients of this node's manual failovers, and of slots that move to other nodes.
+
+    A set of slots is an integer whose bit n stands for slot n.
+    """
 
     def __init__(self, core: ClusterCore, notifier: Notifier) -> None:
         self._core = core
@@ -32,7 +35,7 @@ class ClusterMaintenance:
         """The slots of each SMIGRATING that has no SMIGRATED yet."""
 
     def update(self) -> None:
-        """Announce what has changed since the last call."""
+        """Notify clients of failovers and slot migrations that have begun or ended since the last call."""
         state = self._core.state
         is_failing_over = state.manual_failover is not None and state.manual_failover.replica is not None
         if is_failing_over and not self._is_failing_over:

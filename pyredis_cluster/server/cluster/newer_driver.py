@@ -28,17 +28,20 @@ _ACTIONS: Final = {
     "importing": (slot_migration.checked_source, slot_migration.mark_importing),
     "node": (slot_migration.checked_owner, slot_migration.assign),
 }
-"""For each action of SETSLOT that names a node: its check, and its effect."""
+"""For each action of SETSLOT that names a node: the functions that validate it and apply it."""
 
 
 class NewerDriver(ClusterDriver, NewerCluster):
-    """Adds `NewerCluster` to `ClusterDriver`, which gets the arguments after `server`."""
+    """A cluster node that also has the operations of versions after 7.2 (the interface `NewerCluster`).
+
+    The arguments after `server` are passed to `ClusterDriver`.
+    """
 
     def __init__(self, server: Server, *args: Any, **options: Any) -> None:
         self.slot_statistics = SlotStatistics(server.state)
         super().__init__(*args, **options)
         if self.settings.has_secret:
-            # The core's generator is predictable: clients see its numbers, for example in SRANDMEMBER.
+            # The usual random generator is predictable: clients see its numbers, for example in SRANDMEMBER.
             self._cluster.secret = b"%040x" % server.secret_bits(160)
         self._shutdown = ShutdownModifiers(server, self._cluster)
         server.persistence.stream_notes = self._notes_for_replicas
@@ -81,7 +84,8 @@ class NewerDriver(ClusterDriver, NewerCluster):
             check(self._cluster, change.slot, change.node_id)
 
     def change_slot(self, change: SlotChange) -> None:
-        # A replica may get another primary by this, but must not close the link that it is reading from.
+        # SETSLOT may give a replica a new primary. Apply that later, because the replica is still reading
+        # from the link to the old one.
         flush = self._flush_soon if self.is_replica else self.flush
         if change.action in _ACTIONS:
             _, apply = _ACTIONS[change.action]

@@ -40,7 +40,7 @@ class NodesFile:
 
     @property
     def is_plain(self) -> bool:
-        """Whether the latest content is in the file exactly as it was given."""
+        """Whether nodes.conf is up to date, and its lines are not reordered or padded for a migration."""
         return self._prepared is None and not self._partner_id
 
     def _lock(self, disk: Disk, path: str) -> LockedFile:
@@ -96,7 +96,7 @@ class NodesFile:
         self._file.replace(text.encode(_TEXT_ENCODING), sync=fsync)
 
     def write_plain(self, text: str) -> None:
-        """Replace and sync the content, without arranging it for moving slots. Raises OSError."""
+        """Replace and sync nodes.conf with exactly `text`, without reordering or padding. Raises OSError."""
         self._partner_id = ""
         self._file.replace(text.encode(_TEXT_ENCODING), sync=True)
         self._prepared = None
@@ -108,7 +108,10 @@ class NodesFile:
 
 
 def _arranged(text: str, partner_id: str) -> str:
-    """`text` with the lines of this node and its partner in the first sector; unchanged if they don't fit."""
+    """Reorder and pad `text` so that the lines of this node and of `partner_id` fill the first disk sector.
+
+    Returns `text` unchanged if these lines do not fit.
+    """
     changing: list[str] = []
     others: list[str] = []
     for line in text.split("\n"):

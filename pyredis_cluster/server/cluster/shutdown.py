@@ -23,7 +23,7 @@ class ShutdownModifiers:
         stopping.on_signal.append(self.plan)
         stopping.on_resume.append(self.plan)
         stopping.before_saving.insert(0, self._may_stop)
-        # First, because another callback sends the rest of the replication stream.
+        # Run this callback before the one that sends the rest of the replication stream.
         stopping.on_stop.insert(0, self._name_successor)
 
     def plan(self, modifiers: Collection[str] = ()) -> None:

@@ -21,7 +21,7 @@ from typing import Any
 _READ_BYTES = 65536
 _ROUNDS_PER_DISPATCH = 16
 _DISPATCH_S = 0.005
-"""After this time no further round begins, so that timers get their share under heavy load."""
+"""The time limit for polling sockets again in one callback, so that timers still run under heavy load."""
 _SOCKETS_PER_ROUND = 16
 """How many sockets are read before the replies to them are sent. Sending replies together wakes the client
 process only once. With a higher limit, the client process would wait too long for its first reply."""
@@ -171,14 +171,14 @@ class EpollTransport(asyncio.Transport):
         protocol.connection_made(self)
 
     def ready(self, events: int) -> None:
-        """Handle events other than mere received data: room to send, an error, the end of the connection."""
+        """Handle events other than plain readability: the socket is writable, has failed or was closed."""
         if self._is_held:
             # epoll reports the end of a connection again and again, even while reading is paused. So ignore
             # the socket until `hold(False)`. The system keeps the peer's last requests until then.
             self._is_ignored = True
             self._poller.ignore(self._fd)
             return
-        # Errors and ends need no extra code: reading or writing the socket reports them.
+        # Errors and disconnects need no extra code: reading or writing the socket reports them.
         if events != _EPOLLOUT:
             self.read_ready()
         if events & _EPOLLOUT:

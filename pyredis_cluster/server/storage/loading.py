@@ -45,7 +45,7 @@ _WHOLE_MESSAGES: Final = (
 
 
 def is_whole_message(error: Exception) -> bool:
-    """Whether Redis logs this error without the offset in the file at which it occurred."""
+    """Whether Redis logs this RDB error as it is, without adding the file offset."""
     return isinstance(error, RdbError) and error.message.startswith(_WHOLE_MESSAGES)
 
 
@@ -62,7 +62,7 @@ def library_adder(state: ServerState) -> Callable[[bytes], None]:
 
 
 def log_entry(log: Log, error: RdbError) -> None:
-    """Log which key cannot be read, in the words of redis-check-rdb. Do nothing if the error is in no key."""
+    """Log which key cannot be read, as redis-check-rdb does. Do nothing if the error is not about a key."""
     if error.entry is None:
         return
     key, kind = error.entry
@@ -264,7 +264,7 @@ class Loading:
             return {}
         loaded = run.source.position
         used_bytes = run.sink.used_memory_bytes if run.sink is not None else 0
-        # The size of a diskless full sync is unknown. Redis takes the memory of the primary instead.
+        # The size of a diskless full sync is unknown. Redis estimates it by the primary's memory use.
         expected = run.total_bytes or used_bytes
         percent = 100 * loaded / expected if expected else 0.0
         missing = max(expected - loaded, 1)

@@ -52,7 +52,7 @@ class SystemLockedFile(LockedFile):
         self._created = b""
         """The content with which the present file was created. Only its first sector has changed since."""
         self._inode: int | None = None
-        """The number of the present file, if this object has created it and can overwrite it."""
+        """The inode of the current file, if this object has created it and can overwrite it."""
         self._is_name_synced = False
 
     def read(self) -> bytes:

@@ -46,7 +46,7 @@ class Snapshots(interface.Snapshots):
         self.last_save_s = state.keyspace.now_ms // 1000
         self.last_save_ok = True
         self.stream_notes: Callable[[], list[tuple[bytes, bytes]]] = list
-        """Returns further AUX fields for replicas."""
+        """Returns additional AUX fields (name, value) for the RDB data that replicas load."""
         self.stream_database: Callable[[], int | None] = _no_stream
         """Returns the database that is selected at the end of the replication stream, to save it in the file.
 

@@ -23,7 +23,7 @@ _FILES: Final = (
 
 
 class CertificateWatch:
-    """What the files of one server contained when its certificates were loaded."""
+    """Detects changes to the certificate files of one server since they were loaded."""
 
     def __init__(self, tls: Tls, context: ssl.SSLContext) -> None:
         self._tls = tls
@@ -36,7 +36,7 @@ class CertificateWatch:
             **_facts("client", _decoded(path("tls-client-cert-file"))),
             **_facts("ca", authorities),
         }
-        """The serial number and the end of each kind of certificate, for INFO."""
+        """The serial number and the expiry time of each kind of certificate, for INFO."""
 
     def check(self, now_ms: int) -> None:
         """Every `tls-auto-reload-interval` seconds, load changed files. Invalid ones are only logged."""
@@ -72,7 +72,7 @@ def _decoded(*paths: str) -> list[Any]:
 
 
 def _facts(kind: str, certificates: list[Any]) -> dict[str, str]:
-    """The facts about the certificate that expires first."""
+    """The serial number and expiry time of the certificate that expires first, for INFO."""
     if not certificates:
         return {}
     end_s, serial = min(

@@ -26,7 +26,7 @@ _FOREIGN: Final = CommandError("ERR the command is unknown, or not for keys of t
 
 
 def is_for_slots(state: ServerState, request: Request, slots: frozenset[int]) -> bool:
-    """Whether a request has keys, all in `slots`, and is no script, which could use other keys, too."""
+    """Whether a request has keys, all in `slots`. False for scripts, which can use undeclared keys."""
     entry = state.table.find_declared(request)
     if entry is None or len(request) < abs(entry.arity) or entry.command.flags_of is not None:
         return False
@@ -49,7 +49,7 @@ class _LinkSession(ReplaySession):
 
 
 class Channel:
-    """The link of one job, with its parser and session. `flags` are shown in CLIENT LIST."""
+    """The connection of one slot migration, with its parser and session. CLIENT LIST shows `flags`."""
 
     def __init__(self, server: Server, job: Job, flags: bytes, wake: Callable[[], None]) -> None:
         self._server = server
@@ -76,7 +76,10 @@ class Channel:
         self._session.leave()
 
     def read(self) -> None:
-        """Process one piece of input, or the link's opening or loss. Imports wait during a write pause."""
+        """Process one chunk of received data, or the event that the connection was opened or lost.
+
+        An import waits while writes are paused.
+        """
         job, link, state = self._job, self.link, self._state
         if link.addresses is not None and not self._session.address:
             self._connected(*link.addresses)

@@ -1,4 +1,4 @@
-"""Carries out what the jobs of atomic slot migration decide.
+"""Does the I/O that the state machines of atomic slot migrations (jobs) request.
 
 Commands and connections only change a job or store data. The work is done by a timer, so it never happens in
 the middle of a transaction or script, nor while the server is frozen.
@@ -61,7 +61,11 @@ class MigrationDriver(SlotMigrations):
         server.state.slot_migrations = self
 
     def data_loaded(self) -> None:
-        """Start to work. A primary deletes the keys of other nodes' slots, which a crash has left here."""
+        """Start running migrations, now that the data is loaded.
+
+        A primary first deletes keys in the slots of other nodes, which a crash during a migration leaves
+        behind.
+        """
         self._is_running = True
         if self._node.is_replica:
             return
@@ -79,13 +83,13 @@ class MigrationDriver(SlotMigrations):
             job.heard_ms = now_ms
 
     def hold(self, name: str, on: bool) -> None:
-        """For tests: let the export with this name wait before it pauses writes, or let it go on."""
+        """For tests: halt the export `name` before it pauses writes; with `on` false, resume it."""
         self._held = self._held | {name} if on else self._held - {name}
         self._wake()
 
     @property
     def is_unused(self) -> bool:
-        """Whether clients can see no trace of a migration."""
+        """Whether there is no running migration, none in the history, and no test switch that halts them."""
         return not (self.migrations.jobs or self.status() or self.prevents_pause or self.prevents_takeover)
 
     def release(self) -> None:
@@ -121,7 +125,7 @@ class MigrationDriver(SlotMigrations):
         if job is None:
             return NO_REPLY
         link = self._open_channel(job).link
-        # The session is about to end, so send its replies over the link.
+        # The migration takes over the connection and ends the session, so send its pending replies here.
         replies = b"".join(session.out)
         session.out.clear()
         link.adopt(session)
@@ -172,7 +176,7 @@ class MigrationDriver(SlotMigrations):
     def _unapplied_bytes(self) -> int:
         return sum(channel.link.input_bytes() for job, channel in self._channels.items() if job.is_import)
 
-    # The timer
+    # The timer that advances the migrations
 
     def _wake(self) -> None:
         if not self._is_due:
@@ -241,7 +245,7 @@ class MigrationDriver(SlotMigrations):
             has_turn=self.migrations.has_turn(job),
         )
 
-    # Effects
+    # Carrying out the actions that migrations request
 
     def _carry_out(self, job: Job) -> None:
         if not job.effects:
@@ -313,7 +317,7 @@ class MigrationDriver(SlotMigrations):
             notify(job.bits)
 
     def _trim(self, slots: Iterable[int]) -> None:
-        """Delete the keys in those of `slots` that this node does not own, and propagate that."""
+        """Delete the keys in `slots`, except in slots that this node owns, and propagate the deletion."""
         state = self._state
         foreign = sorted(slot for slot in slots if not self.owns(slot))
         request = self.migrations.trim_request(ranges_of(foreign))

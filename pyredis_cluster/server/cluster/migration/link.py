@@ -18,7 +18,11 @@ if TYPE_CHECKING:
 
 
 class Link(NoConnection, asyncio.Protocol):
-    """Only buffers input and connection state, then calls `wake`: the server may be frozen or paused."""
+    """The connection to the other node of a migration.
+
+    It only stores received data and its own state, then calls `wake`, because the server may be frozen or
+    paused.
+    """
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
@@ -33,7 +37,7 @@ class Link(NoConnection, asyncio.Protocol):
         """The addresses of the other node and of this one, once they are connected."""
 
     def dial(self, server: Server, host: str, port: int) -> None:
-        """Open a connection, in the same way as one to a primary."""
+        """Connect to the other node, with the network settings that a replica uses to reach its primary."""
         self._abort = server.loop.create_task(self._connect(server, host, port)).cancel
 
     async def _connect(self, server: Server, host: str, port: int) -> None:
@@ -45,7 +49,7 @@ class Link(NoConnection, asyncio.Protocol):
             self.lost()
 
     def adopt(self, session: Session) -> None:
-        """Take the connection of a client, and end its session."""
+        """Use the connection of a client as this link, and end the client's session."""
         connection = session.connection
         self._wire = connection.hand_over(self)
         self._abort = lambda: connection.close(after_flush=False)

@@ -22,7 +22,10 @@ _FULL_BYTES: Final = 1 << 20
 
 
 class Outflow:
-    """The data of one export. `wake` is called when the job has something to do."""
+    """Sends the keys and changes of one outgoing migration.
+
+    `wake` is called when the migration can advance.
+    """
 
     def __init__(self, server: Server, job: Export, channel: Channel, wake: Callable[[], None]) -> None:
         self._server = server
@@ -44,14 +47,17 @@ class Outflow:
         self._server.background.start("migration", snapshot, self._write_piece, self._snapshot_ended)
 
     def stop(self) -> None:
-        """Send nothing more."""
+        """Stop sending the snapshot and the changes."""
         self._server.state.propagation.detach(self._forward)
         self._job.unsent_bytes = 0
         if self._is_snapshotting:
             self._server.background.cancel()
 
     def regulate(self) -> None:
-        """Measure the unsent data. Continue the snapshot if it is little; give up if it is too much."""
+        """Apply flow control: resume the snapshot if the connection has room for more data.
+
+        Abort the migration if the unsent data exceeds the output buffer limit of replicas.
+        """
         on_link = self._channel.link.output_bytes()
         self._job.unsent_bytes = on_link + len(self._held)
         if self._is_snapshotting and on_link <= _FULL_BYTES:
@@ -96,7 +102,10 @@ class Outflow:
             self._channel.write(wire)
 
     def _changes(self, batch: Batch) -> Iterator[Request]:
-        """The commands for the migrating slots. MULTI and EXEC are left out, as no client sees the keys."""
+        """The commands in `batch` that change the migrating slots.
+
+        MULTI and EXEC are left out, because clients of the target cannot see the keys yet.
+        """
         database = batch.database
         for item in batch.requests:
             for request in StreamParser().feed(item)[0] if isinstance(item, bytes) else (item,):
