@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pyredis_cluster.commands.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
@@ -17,6 +15,7 @@ from pyredis_cluster.persistence.rdb.dump import accepted_versions, dump_payload
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.records import record
 from pyredis_cluster.version import has
 
 internal = Group("server", Category.KEYSPACE | Category.DANGEROUS)
@@ -67,7 +66,7 @@ def dump(call: Call, argv: list[bytes]) -> Reply:
     return dump_payload(value, compress=call.server.config.flag("rdbcompression"))
 
 
-@dataclass(slots=True)
+@record()
 class _Options:
     may_replace: bool = False
     is_absolute: bool = False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.generic import generic
@@ -17,6 +17,7 @@ from pyredis_cluster.protocol.command_stream import Request
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply, Status
+from pyredis_cluster.records import record
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.migration import Outcome
@@ -33,7 +34,7 @@ _KEY_FLAGS = RW | ACCESS | DELETE
 _ARGUMENTS_OF_OPTION = {b"auth": 1, b"auth2": 2}
 
 
-@dataclass(slots=True)
+@record()
 class _Options:
     copies: bool = False
     may_replace: bool = False

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any, TypedDict, Unpack
 
 from pyredis_cluster.config.kinds import (
@@ -16,6 +15,7 @@ from pyredis_cluster.config.kinds import (
     Text,
     YesNo,
 )
+from pyredis_cluster.records import record
 from pyredis_cluster.version import Version, has
 
 
@@ -38,7 +38,7 @@ class Traits(TypedDict, total=False):
     later: tuple[tuple[str, Any], ...]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class Directive:
     """A directive of redis.conf, and all that is known about it.
 

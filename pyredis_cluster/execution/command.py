@@ -14,13 +14,14 @@ Source: the command tips, key specifications and COMMAND pages of the Redis docu
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Flag, auto
 from functools import cache
 from typing import TYPE_CHECKING, TypeVar
 
 from pyredis_cluster.execution.keyspec import KeyFlag, KeySpec, are_movable, legacy_range
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.records import record
 from pyredis_cluster.version import DEFAULT, Version, first_release, version
 
 if TYPE_CHECKING:
@@ -119,7 +120,7 @@ class Category(Flag):
     SCRIPTING = auto()
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class Docs:
     """What COMMAND DOCS shows of a command.
 
@@ -148,7 +149,7 @@ class Docs:
         ]
 
 
-@dataclass(slots=True)
+@record()
 class Former:
     """How a command differed in Redis before version `until`. A field that is None did not differ."""
 
@@ -165,7 +166,7 @@ class Former:
     handler: Handler | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class Command:
     """A command or subcommand. `name` is in lower case; that of a subcommand has the form `config|get`.
 

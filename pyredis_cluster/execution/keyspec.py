@@ -15,8 +15,9 @@ Source: https://redis.io/docs/latest/develop/reference/key-specs/
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Flag, auto
+
+from pyredis_cluster.records import record
 
 
 class KeyFlag(Flag):
@@ -48,7 +49,7 @@ INCOMPLETE = KeyFlag.INCOMPLETE
 VARIABLE_FLAGS = KeyFlag.VARIABLE_FLAGS
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class KeySpec:
     """Base class of the ways to find keys. `flags` say what the command does to them.
 
@@ -69,7 +70,7 @@ class KeySpec:
         raise NotImplementedError
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class KeyRange(KeySpec):
     """Keys from a fixed index on.
 
@@ -92,7 +93,7 @@ class KeyRange(KeySpec):
         return _range(self.begin, self.last, self.step, self.limit, len(argv))
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class KeyCount(KeySpec):
     """Keys whose number precedes them, as in `ZUNION 2 a b`.
 
@@ -108,7 +109,7 @@ class KeyCount(KeySpec):
         return _counted(self.begin + self.count_at, self.begin + self.first, self.step, argv)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class KeyWord(KeySpec):
     """Keys after the keyword `word`.
 
@@ -133,7 +134,7 @@ class KeyWord(KeySpec):
         return []
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class KeyUnknown(KeySpec):
     """Keys that no other class here can describe. The command needs a function `get_keys` that finds them."""
 

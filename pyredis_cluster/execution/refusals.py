@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pyredis_cluster.protocol.errors import CommandError, former_unknown_command, unknown_command
+from pyredis_cluster.records import record
 from pyredis_cluster.version import Version, has, version
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class Refusals:
     """The error texts of one Redis version, and which requests it refuses."""
 

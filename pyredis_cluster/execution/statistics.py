@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, fields
+from dataclasses import field, fields
 
 from pyredis_cluster.execution.acl.permissions import Reason
+from pyredis_cluster.records import record
 
 
-@dataclass(slots=True)
+@record()
 class Statistics:
     """The counters. The package `server` counts bytes and connections, the package `execution` the rest."""
 

@@ -6,13 +6,14 @@ start of each server by milliseconds.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final
+
+from pyredis_cluster.records import record
 
 POSITION_DISCARDED: Final = "Discarding previously cached master state."
 
 
-@dataclass(slots=True)
+@record()
 class Connect:
     """A request to open a connection to the primary."""
 
@@ -20,19 +21,19 @@ class Connect:
     port: int
 
 
-@dataclass(slots=True)
+@record()
 class Disconnect:
     """A request to close the connection to the primary, or to stop opening it."""
 
 
-@dataclass(slots=True)
+@record()
 class Send:
     """A request to send bytes to the primary."""
 
     data: bytes
 
 
-@dataclass(slots=True)
+@record()
 class Log:
     """A request to write a line to the log."""
 
@@ -40,7 +41,7 @@ class Log:
     is_warning: bool = False
 
 
-@dataclass(slots=True)
+@record()
 class Prepare:
     """A request to open a buffer or file for the data set of a full sync.
 
@@ -48,19 +49,19 @@ class Prepare:
     """
 
 
-@dataclass(slots=True)
+@record()
 class Announce:
     """A request to log that the primary starts to send the data set."""
 
 
-@dataclass(slots=True)
+@record()
 class Store:
     """A request to add `data`, the next part of the data set, to the buffer or file that is open for it."""
 
     data: bytes
 
 
-@dataclass(slots=True)
+@record()
 class Load:
     """A request to replace all data by the data set, which was received completely.
 
@@ -68,12 +69,12 @@ class Load:
     """
 
 
-@dataclass(slots=True)
+@record()
 class Discard:
     """A request to delete the incomplete data set of a full sync that was cancelled."""
 
 
-@dataclass(slots=True)
+@record()
 class Begin:
     """A request to apply the replication stream, which begins with `data`, since the link is up now.
 
@@ -86,12 +87,12 @@ class Begin:
     data: bytes
 
 
-@dataclass(slots=True)
+@record()
 class End:
     """A request to drop an incomplete command at the end of the replication stream, which has ended."""
 
 
-@dataclass(slots=True)
+@record()
 class FailoverAnswered:
     """Tells the server whether the target of a failover has agreed to become the primary."""
 

@@ -22,6 +22,7 @@ import enum
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from pyredis_cluster.records import record
 from pyredis_cluster.replication.backlog import Backlog
 
 
@@ -164,7 +165,7 @@ class Replica:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class History:
     """The replication ids, offsets and backlog of this primary, which decide whether a PSYNC can continue.
 
@@ -178,7 +179,7 @@ class History:
     backlog: Backlog | None
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class Refusal:
     """Why a partial sync is impossible, as lines for the log."""
 
@@ -234,7 +235,7 @@ def good_replicas(replicas: Iterable[Replica], max_lag_s: int, now_ms: int) -> i
     return sum(replica.is_online and replica.lag_s(now_ms) <= max_lag_s for replica in replicas)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class SyncSettings:
     """The values of `repl-diskless-sync` and of the directives whose names begin with it."""
 

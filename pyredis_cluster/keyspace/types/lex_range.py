@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pyredis_cluster.records import record
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True)
 class LexRange:
     """Members from `low` to `high`. `above` excludes `low` itself, `below` excludes `high`.
 
