@@ -97,13 +97,15 @@ class Waits:
                 if is_enough:
                     session.unblock(count)
             elif is_enough:
-                # Not within the request of the replica, which the command may disconnect.
+                # Finish the waiting command later: it may disconnect the replica whose acknowledgement is
+                # being processed now.
                 server.host.call_later(0, self._finish, session, blocked, wish.then)
 
     def _finish(self, session: Session, blocked: Blocked, then: Callable[[], Reply]) -> None:
         if session.blocked is not blocked:
             return
-        # If the command makes this server a replica, its own client must not be dropped as a waiting one.
+        # Release the client first: the command may make this server a replica, which disconnects blocked
+        # clients.
         self._server.blocking.release(session)
         try:
             reply = then()

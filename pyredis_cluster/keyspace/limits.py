@@ -40,7 +40,7 @@ class EncodingLimits:
     """The numbers that new vector sets get; None in versions without vector sets."""
 
     def new_producers(self) -> Producers | None:
-        """The `producers` of a new stream."""
+        """Create a new stream's record of messages for XADD IDMP; None in versions without that option."""
         if not self.stream_idmp_duration:
             return None
         from pyredis_cluster.keyspace.types.stream_producers import Producers

@@ -154,7 +154,10 @@ class KeyspaceSink:
     def _entry_with_times(
         self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None
     ) -> None:
-        """Add a key, and let the fields of a hash expire. Replaces `entry` on servers with such fields."""
+        """Add a key, and schedule the expiry of its hash fields, if any.
+
+        Used instead of `entry` in versions that support field expiry.
+        """
         self._entry(key, value, expire_ms, idle_s, frequency)
         if value.has_field_times and self._values.get(key) is value:
             cast("TimedDatabase", self._database).follow(key, cast("TimedHash", value))
