@@ -285,7 +285,7 @@ def bitop(call: Call, argv: list[bytes]) -> Reply:
 
 
 def store_combined(call: Call, operation: bytes, argv: list[bytes]) -> int:
-    """Run a BITOP request that was checked. `operation` is in lower case. Raises WRONG_TYPE."""
+    """Run a validated BITOP and return the result's length. `operation` is lower case. Raises WRONG_TYPE."""
     db = call.db
     values = [db.read(key, String) for key in argv[3:]]
     result = combine(operation, [b"" if value is None else value.data for value in values])

@@ -117,7 +117,7 @@ def client_kill(call: Call, argv: list[bytes]) -> Reply:
 
 
 def kill_clients(call: Call, argv: list[bytes], filter_of: _FilterOf) -> Reply:
-    """Run CLIENT KILL with the filters that `filter_of` knows."""
+    """Run CLIENT KILL. `filter_of` builds each filter from its name and value."""
     myself = call.session
     if len(argv) == 3:
         filters, skips_me = [_address_filter(argv[2])], False

@@ -31,7 +31,7 @@ cluster.before(
 
 
 def cluster_node(call: Call) -> Cluster:
-    """The cluster interface of this server. Raises CommandError if this server is no cluster node."""
+    """The cluster interface of this server. Raises CommandError if this server is not a cluster node."""
     node = call.server.cluster
     if node is None:
         raise _DISABLED
@@ -95,7 +95,7 @@ def readwrite(call: Call, argv: list[bytes]) -> Reply:
 def readwrite_anywhere(call: Call, argv: list[bytes]) -> Reply:
     """READWRITE
 
-    `OK`, even if this server is no cluster node. Ends READONLY.
+    `OK`, even if this server is not a cluster node. Ends READONLY.
     """
     call.session.is_readonly = False
     return OK

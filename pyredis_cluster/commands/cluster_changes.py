@@ -19,7 +19,7 @@ _BAD_SLOT = CommandError("ERR Invalid or out of range slot")
 
 
 def parse_slot(argument: bytes) -> int:
-    """The slot number in an argument. Raises CommandError if it is none."""
+    """Parse a slot number. Raises CommandError if the argument is not a valid slot."""
     slot = integer_or_none(argument)
     if slot is None or not 0 <= slot < SLOT_COUNT:
         raise _BAD_SLOT

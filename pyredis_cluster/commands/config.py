@@ -164,7 +164,7 @@ def config_rewrite(call: Call, argv: list[bytes]) -> Reply:
 def config_resetstat(call: Call, argv: list[bytes]) -> Reply:
     """CONFIG RESETSTAT
 
-    `OK`: the statistics of this server start anew.
+    `OK`: the statistics of this server are reset.
     """
     call.server.reset_statistics()
     return OK

@@ -102,7 +102,7 @@ def debug_(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _with_fewer(handler: Handler) -> Handler:
-    """Wrap DEBUG: refuse the subcommands that are new in Redis 7.0, with the error text from before."""
+    """Wrap DEBUG for version 6.2: refuse the subcommands added in 7.0, and use 6.2's error text."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         if argv[1].lower() in _SINCE_7_0:

@@ -75,7 +75,7 @@ def string_lengths(call: Call, argv: list[bytes]) -> Reply:
 
     The numbers are those of Redis, with one exception: for a value that was changed in place, as by APPEND,
     the spare and allocated bytes are those of this server. Raises errors if the key does not exist, and if
-    its value is no string, or an integer.
+    its value is not a string or has the encoding `int`.
     """
     key = argv[2]
     value = call.db.values.get(key)

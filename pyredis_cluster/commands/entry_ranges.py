@@ -74,7 +74,7 @@ def rank_range(start: bytes, stop: bytes) -> RankRange:
 def score_range(low: bytes, high: bytes) -> ScoreRange:
     """The range from one score to another; a leading `(` excludes the score.
 
-    Raises an error if one of the scores is no number.
+    Raises an error if one of the scores is not a number.
     """
     low_score, above = _score_bound(low)
     high_score, below = _score_bound(high)

@@ -1,4 +1,4 @@
-"""What SET, GETEX and EXPIRE share: options for conditions and expiry times, and times in the past."""
+"""Code shared by SET, GETEX and EXPIRE: parses their options, and handles expiry times in the past."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, invalid_expire_time
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer
 
 DeleteOverdue = Callable[[Call, bytes], None]
-"""A function like `delete_overdue`."""
+"""A function that deletes a key which was given an expiry time in the past."""
 
 NX = 1
 XX = 2
@@ -86,7 +86,7 @@ def deadline_ms(call: Call, time: bytes, flags: int, command: str) -> int:
 
 
 def delete_overdue(call: Call, key: bytes, event_class: int = NOTIFY_GENERIC, event: bytes = b"del") -> None:
-    """Delete a key that was given an expiry time in the past, and propagate that instead of the request."""
+    """Delete a key that was given a past expiry time. Propagates the deletion instead of the request."""
     lazy_free = call.keyspace.lazy_free
     lazy_free.note(call.db.discard(key), lazily=lazy_free.expire)
     call.db.changed(key, event_class, event)

@@ -114,7 +114,11 @@ def set_expiry(
     origin_ms: int,
     delete: DeleteOverdue = delete_overdue,
 ) -> int:
-    """Run a command like EXPIRE, whose time counts from `origin_ms`. A past time calls `delete`."""
+    """Run EXPIRE, PEXPIRE, EXPIREAT or PEXPIREAT.
+
+    The time argument counts units of `unit_ms` from the Unix time `origin_ms`. If the resulting time has
+    passed, `delete` is called to remove the key.
+    """
     conditions = parse_conditions(argv[3:]) if len(argv) > 3 else 0
     when_ms = integer(argv[2]) * unit_ms
     if not INT64_MIN <= when_ms <= INT64_MAX - origin_ms:

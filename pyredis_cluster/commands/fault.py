@@ -146,7 +146,7 @@ def _probability(word: bytes) -> float:
 
 
 def parse_address(word: bytes) -> tuple[str, int]:
-    """The parts of `host:port`. Raises CommandError."""
+    """Split `host:port` into host and port. Raises CommandError."""
     host, colon, port = word.decode("latin-1").rpartition(":")
     if not colon or not host or not port.isdecimal():
         raise _BAD_ADDRESS
@@ -206,7 +206,7 @@ def fault_topology(call: Call, argv: list[bytes]) -> Reply:
 
     Makes this node describe the cluster wrongly to clients; `FalseTopology` explains the options. Replies
     with the id of the fault, for FAULT HEAL. Raises an error, and does nothing, if an argument is invalid, if
-    no change is given, or if this server is no cluster node.
+    no change is given, or if this server is not a cluster node.
     """
     owners, without = [], []
     is_stale = no_hosts = False
@@ -252,7 +252,7 @@ def fault_heal(call: Call, argv: list[bytes]) -> Reply:
     """FAULT HEAL [ALL | id ...]
 
     The number of faults of this node that were ended. ALL ends the faults and pauses of all nodes in this
-    process. Raises an error if an id is no number. Faults that have already ended do not count.
+    process. Raises an error if an id is not a number. Faults that have already ended do not count.
     """
     faults = faults_of(call)
     if len(argv) == 3 and argv[2].upper() == b"ALL" and faults.server_group is not None:

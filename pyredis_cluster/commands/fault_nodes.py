@@ -43,7 +43,7 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
 
     OK; after START and RESTART it is sent when the node accepts clients again. There is no reply if a client
     kills the node it is connected to. Raises an error if there is no such node, or if it is in the wrong
-    state. `_replace` describes REPLACE.
+    state. REPLACE replies with the `port` of the new node and the number of `closed` connections.
     """
     port = integer_between(argv[2], 1, _LAST_PORT, _BAD_PORT)
     action, arguments = argv[3].upper(), argv[4:]
@@ -110,8 +110,8 @@ def _wait(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], obje
         if session.blocked is not None:  # None if the client has disconnected
             session.unblock(reply)
 
-    # The result may arrive while another server in this process is at work. With `call_later`, this server
-    # sends the reply when it is its turn, or not at all if it was stopped meanwhile.
+    # The result may arrive while another server in this process is running. With `call_later`, this server
+    # sends the reply from its own callback, or not at all if it was stopped meanwhile.
     begin(lambda reply: server.host.call_later(0, finish, reply))
     entry = server.table.find(argv)
     assert entry is not None

@@ -33,7 +33,8 @@ _BAD_NOTIFICATION = CommandError(
 def fault_notify(call: Call, argv: list[bytes]) -> Reply:
     """FAULT NOTIFY notification [argument ...]
 
-    The number of clients that got the notification. Raises the errors of `notify`.
+    The number of clients that got the notification. Raises an error for invalid arguments, or if maintenance
+    notifications are disabled.
     """
     return notify(call.server, argv[2].upper(), argv[3:])
 

@@ -112,7 +112,7 @@ def exists(call: Call, argv: list[bytes]) -> Reply:
 def touch(call: Call, argv: list[bytes]) -> Reply:
     """TOUCH key [key ...]
 
-    The number of existing keys. They count as used now.
+    The number of existing keys. Their last access time is updated.
     """
     read_any = call.db.read_any
     return sum([read_any(argv[index]) is not None for index in range(1, len(argv))])

@@ -1,4 +1,4 @@
-"""What all geospatial searches share, whatever their area: options such as COUNT, and the reply."""
+"""Code shared by all geospatial searches: parses options such as COUNT, and builds the reply."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Words:
         self._at = 0
 
     def __iter__(self) -> Iterator[bytes]:
-        """The next words in lower case, except those that `take` has read."""
+        """Yield the remaining arguments in lower case, skipping any that `take` consumes in between."""
         while self._at < len(self._words):
             self._at += 1
             yield self._words[self._at - 1].lower()
@@ -103,7 +103,10 @@ def take_option(query: Query, word: bytes, words: Words) -> bool:
 
 
 def check_storing(query: Query, storing: str) -> None:
-    """Raise an error if a query that stores has a WITH option. The text calls the command `storing`."""
+    """Raise an error if the query stores its result and has WITHDIST, WITHHASH or WITHCOORD.
+
+    `storing` names the command in the error message.
+    """
     if query.destination is not None and (query.with_distance or query.with_score or query.with_position):
         raise CommandError(f"ERR {storing}{STORE_AND_WITH}")
 

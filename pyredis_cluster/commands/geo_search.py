@@ -56,7 +56,7 @@ _UPPERCASE_ADDED = ("7.0.0", "Added support for uppercase unit names.")
 
 
 class NoMemberError(CommandError):
-    """The index lacks the `member` around which to search."""
+    """The `member` given as the centre of a search is not in the geospatial index."""
 
     def __init__(self, member: bytes) -> None:
         super().__init__("ERR could not decode requested zset member")

@@ -84,7 +84,7 @@ def _hash_ahead(call: Call, argv: list[bytes]) -> int:
     """Hash the element of a PFADD together with those of the next PFADDs in the same pipeline.
 
     That takes a quarter of the time that hashing them one by one would take. Returns the hash for this PFADD.
-    If its element is too long for the cache, returns 0, with which `add_hashed` leaves the element to `add`.
+    If its element is too long for the cache, returns 0, and the element is hashed later, when it is added.
     """
     name, _, element = argv
     longest = hll.MOST_CACHED_BYTES

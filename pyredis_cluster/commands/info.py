@@ -88,13 +88,13 @@ def _is_of(field: str, names: frozenset[str]) -> bool:
 
 
 def wanted_names(argv: list[bytes]) -> set[str]:
-    """The arguments of INFO in lower case, and the sections for which groups such as `all` stand."""
+    """The section names that an INFO request asks for, in lower case, with groups such as `all` expanded."""
     names = {word.decode("utf-8", "replace").lower() for word in argv[1:]} or {"default"}
     return names.union(*(_GROUPS.get(name, ()) for name in names))
 
 
 def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
-    """For each section that a request of INFO names: its title, its function, and facts about the process."""
+    """Yield the title, the field-producing function and the process facts for each requested INFO section."""
     wanted = wanted_names(argv)
     facts = call.server.host.information()
     for title, describe in SECTIONS.items():

@@ -46,7 +46,7 @@ def client_maint_notifications(call: Call, argv: list[bytes]) -> Reply:
     missed = notifier.subscribe(session, endpoint_type)
     if not session.is_running:
         return Replies([OK, *missed])
-    # This may be a transaction. The session holds the pushes back until the reply of EXEC is complete.
+    # This command may be running inside EXEC. The session delays pushes until EXEC's reply is complete.
     for push in missed:
         session.send_push(encode(push, 3))
     return OK

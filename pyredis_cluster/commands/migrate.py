@@ -152,7 +152,7 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
 
 
 class _Moving:
-    """The keys of a running MIGRATE that must be deleted after success (`moved`)."""
+    """A running MIGRATE. `moved` lists the keys to delete once the target server has accepted them."""
 
     def __init__(self, call: Call, moved: list[bytes]) -> None:
         self._server = call.server

@@ -120,7 +120,7 @@ def replconf(call: Call, argv: list[bytes], newer: Mapping[bytes, Option] | None
 def _acknowledge(call: Call, words: list[bytes]) -> None:
     """Store what a replica has received and has on disk. `words` are: offset [FACK offset-on-disk].
 
-    Invalid numbers are ignored, and so is a client that is no replica.
+    Invalid numbers are ignored, and so is a client that is not a replica.
     """
     aof_offset = None
     try:

@@ -121,7 +121,7 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
     """FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 
     `OK` as soon as the failover has started or was aborted; INFO shows its progress. Raises errors if this
-    server is no primary or has no suitable replica.
+    server is not a primary or has no suitable replica.
     """
     roles = _roles(call)
     if call.server.config.flag("cluster-enabled"):

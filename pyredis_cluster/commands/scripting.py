@@ -70,7 +70,7 @@ def flags_of_run(server: ServerState, command: Command, argv: list[bytes]) -> Co
 def key_count(argv: list[bytes], error: CommandError | None = None) -> int:
     """The argument `numkeys` of EVAL or a similar command: how many of the next arguments are keys.
 
-    Raises `error` (None: the usual one) if `numkeys` is no integer, and other errors if it is negative or
+    Raises `error` (None: the usual one) if `numkeys` is not an integer, and other errors if it is negative or
     greater than the number of arguments that follow.
     """
     count = integer(argv[2]) if error is None else integer(argv[2], error)
@@ -119,7 +119,7 @@ def _evalsha(call: Call, argv: list[bytes], *, is_read_only: bool = False) -> Re
     count = key_count(argv)
     scripting = scripting_of(call.server)
     script = scripting.scripts.find(argv[1])
-    # Only EVALSHA uses what `prepares` stores, and only if it is not stored yet.
+    # Prepare the script's fast path for this number of keys only once. EVALSHA_RO never uses that path.
     prepares = not is_read_only and argv[2] not in script.starts
     return scripting.engine.execute(call, argv, script, count, is_read_only=is_read_only, prepares=prepares)
 

@@ -49,7 +49,7 @@ def is_master_down_by_addr(call: Call, argv: list[bytes]) -> Reply:
 
     An array: whether the master is down (0 or 1), the id of the sentinel that this one votes for, and the
     epoch of that vote. `runid` is the sentinel that asks for the vote; if it is `*`, there is no vote, and
-    the array has `*` as the id and 0 as the epoch. Raises an error if port or epoch is no integer.
+    the array has `*` as the id and 0 as the epoch. Raises an error if port or epoch is not an integer.
     """
     return sentinel_of(call.server).is_master_down(argv[2], argv[3], argv[4], argv[5])
 

@@ -1,4 +1,4 @@
-"""Valkey's changes to SENTINEL. They are not in the package `newer`, since other servers lack it."""
+"""Valkey's changes to SENTINEL. They are outside the package `newer`, as only sentinels have the command."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
     """SENTINEL FAILOVER primary-name [COORDINATED]
 
     `OK` as soon as the failover has started. A coordinated one needs the votes of the other sentinels, and
-    loses no write. Raises NOGOODPRIMARY for it if the primary does not have the command FAILOVER.
+    loses no write. With COORDINATED, raises NOGOODPRIMARY if the primary does not have the command FAILOVER.
     """
     if len(argv) > 4:
         raise wrong_arity("sentinel|failover")

@@ -155,7 +155,7 @@ def lolwut(call: Call, argv: list[bytes]) -> Reply:
 
     A verbatim string that ends with a line with the version. The numbers are columns and rows: of a maze for
     VERSION 5, of a skyline for VERSION 6. Other versions have no picture. Raises an error if an argument is
-    no integer.
+    not an integer.
     """
     picture = ""
     if len(argv) >= 3 and argv[1].lower() == b"version":

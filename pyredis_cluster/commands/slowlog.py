@@ -65,7 +65,7 @@ def slowlog_get_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """SLOWLOG GET [count]
 
     An array of entries, newest first: id, Unix time, microseconds, arguments, client address, client name.
-    Without `count`, at most 10; any negative number means all. Raises an error if `count` is no integer.
+    Without `count`, at most 10; any negative number means all. Raises an error if `count` is not an integer.
     """
     if len(argv) == 3 and integer(argv[2]) < -1:
         return slowlog_get(call, [*argv[:2], b"-1"])

@@ -97,13 +97,16 @@ def sort_(call: Call, argv: list[bytes]) -> Reply:
 
     An array of the sorted elements, or of the values that the GET patterns find for them (nil if there is
     none). With STORE the length of the stored list. Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an
-    error if a value is no number.
+    error if a value is not a number.
     """
     return run_sort(call, argv, None, may_store=True)
 
 
 def run_sort(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> Reply:
-    """Run SORT or SORT_RO. A cluster node refuses the patterns that `leaves_slot` finds; without it, all."""
+    """Run SORT or SORT_RO.
+
+    A cluster node refuses BY and GET patterns for which `leaves_slot` is true, or all patterns if it is None.
+    """
     options = _parse(call, argv, leaves_slot, may_store=may_store)
     found = _sorted(call, argv[1], options)
     if options.store is None:
@@ -129,7 +132,7 @@ def sort_ro(call: Call, argv: list[bytes]) -> Reply:
     """SORT_RO key [BY p] [LIMIT offset count] [GET p [GET p ...]] [ASC | DESC] [ALPHA]
 
     An array of the sorted elements, or of the values that the GET patterns find for them (nil if there is
-    none). Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an error if a value is no number.
+    none). Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an error if a value is not a number.
     """
     return run_sort(call, argv, None, may_store=False)
 

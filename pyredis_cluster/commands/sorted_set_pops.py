@@ -225,7 +225,7 @@ sorted_sets.before(
 
 
 def _with_any_count(handler: Handler) -> Handler:
-    """Wrap ZPOPMIN or ZPOPMAX for version 6.2, where a negative count pops nothing and is no error."""
+    """Wrap ZPOPMIN or ZPOPMAX for version 6.2, where a negative count pops nothing and is not an error."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         if len(argv) == 3 and integer(argv[2]) < 0:

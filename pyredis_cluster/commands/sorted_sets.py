@@ -52,7 +52,7 @@ def zadd(call: Call, argv: list[bytes]) -> Reply:
     """ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]
 
     The number of new members, with CH also of changed ones. With INCR the new score, nil if NX, XX, GT or LT
-    prevented the change. Nothing changes if one of the scores is no number.
+    prevented the change. Nothing changes if one of the scores is not a number.
     """
     if len(argv) == 4 and argv[2].isdigit():
         return add_member(call, argv[1], floating(argv[2]), argv[3])
@@ -164,7 +164,7 @@ def _changed_score(current: float, score: float, options: int) -> float | None:
 def zincrby(call: Call, argv: list[bytes]) -> Reply:
     """ZINCRBY key increment member
 
-    The new score. Raises an error if the sum is no number.
+    The new score. Raises an error if the sum is not a number.
     """
     return add_members(call, argv[1], [floating(argv[2])], [argv[3]], _INCR)
 

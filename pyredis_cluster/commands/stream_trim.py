@@ -40,8 +40,7 @@ class TrimOptions:
         self._limit: int | None = None
 
     def take(self, argv: list[bytes], at: int) -> int:
-        """Read the option at index `at`. Returns the index after it, or `at` if this is no option for
-        trimming.
+        """Read the option at index `at`. Returns the index after it, or `at` if it is not a trimming option.
 
         Raises errors for options that contradict each other and for values out of range.
         """

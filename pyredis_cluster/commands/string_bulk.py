@@ -26,7 +26,7 @@ from pyredis_cluster.protocol.reply import OK, Reply
 def mget(call: Call, argv: list[bytes]) -> Reply:
     """MGET key [key ...]
 
-    An array of values in order, nil for a key that does not exist or is no string.
+    An array of values in order, nil for a key that does not exist or is not a string.
     """
     db = call.db
     keyspace = db.keyspace

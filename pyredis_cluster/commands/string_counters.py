@@ -30,7 +30,7 @@ _FLAGS = WRITE | DENYOOM | FAST
 def incr(call: Call, argv: list[bytes]) -> Reply:
     """INCR key
 
-    The new value. Raises an error if the value is no 64-bit integer.
+    The new value. Raises an error if the value is not a 64-bit integer.
     """
     key = argv[1]
     db = call.db
@@ -63,7 +63,7 @@ def incr(call: Call, argv: list[bytes]) -> Reply:
 def decr(call: Call, argv: list[bytes]) -> Reply:
     """DECR key
 
-    The new value. Raises an error if the value is no 64-bit integer.
+    The new value. Raises an error if the value is not a 64-bit integer.
     """
     return _add(call, argv[1], -1)
 

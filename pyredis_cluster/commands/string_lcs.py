@@ -38,7 +38,7 @@ def lcs(call: Call, argv: list[bytes]) -> Reply:
 
     The longest common subsequence; with LEN its length. With IDX a map: `len`, and `matches`, an array of the
     common ranges, last one first. Each is a pair of ranges, followed by its length with WITHMATCHLEN. Raises
-    an error if one of the keys is no string, and if the product of the lengths exceeds the limit from
+    an error if one of the keys is not a string, and if the product of the lengths exceeds the limit from
     proto-max-bulk-len.
     """
     left = _data(call.db.read_any(argv[1]))

@@ -205,7 +205,7 @@ def setnx(call: Call, argv: list[bytes]) -> Reply:
 def setex(call: Call, argv: list[bytes]) -> Reply:
     """SETEX key seconds value
 
-    `OK`: the key has this value, and expires after that time. Raises an error if the time is no positive
+    `OK`: the key has this value, and expires after that time. Raises an error if the time is not a positive
     integer.
     """
     return _set_expiring(call, argv, EX, "setex")
@@ -225,7 +225,7 @@ def setex(call: Call, argv: list[bytes]) -> Reply:
 def psetex(call: Call, argv: list[bytes]) -> Reply:
     """PSETEX key milliseconds value
 
-    `OK`: the key has this value, and expires after that time. Raises an error if the time is no positive
+    `OK`: the key has this value, and expires after that time. Raises an error if the time is not a positive
     integer.
     """
     return _set_expiring(call, argv, PX, "psetex")

@@ -45,7 +45,7 @@ def _refused(words: Sequence[bytes], place: int, error: RuleError) -> BadValue:
 
 
 def user_lines(config: Config) -> list[bytes]:
-    """The `user` lines that a server with this `config` would write to redis.conf, each without that word.
+    """The `user` lines that a server with this `config` would write to redis.conf, each without `user`.
 
     Raises RuleError for an invalid line.
     """

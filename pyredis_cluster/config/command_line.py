@@ -37,11 +37,11 @@ class CommandLine:
     check_system: bool = False
     test_memory: bool = False
     emulated: Version | None = None
-    """With `show_version`, the version that `--redis-version` or `--valkey-version` beside it names."""
+    """The version to print for `show_version`, if `--redis-version` or `--valkey-version` is also given."""
 
 
 def _version_in(arguments: Sequence[str]) -> Version | None:
-    """The version that the arguments select, if they are nothing but one such option and its value."""
+    """The version selected if `arguments` is just `--redis-version X` or `--valkey-version X`; else None."""
     for each in RELEASES:
         directive, value = directive_for(name_of(each))
         if list(arguments) == [f"--{directive}", value]:

@@ -122,7 +122,10 @@ class Config:
 
     # Methods that read values
     def has(self, name: str) -> bool:
-        """Whether the directive has a value. Those after 7.2 have one only in the versions that know them."""
+        """Whether the directive has a value.
+
+        Directives added after 7.2 have none in versions without them.
+        """
         return name in self.directives
 
     def flag(self, name: str) -> bool:

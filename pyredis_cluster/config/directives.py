@@ -67,7 +67,7 @@ def newer_names() -> Mapping[str, Directive]:
     """The directives that any version after the default one adds or changes, by name and by alias."""
     every = [each for of in RELEASES for each in directives_of(of).values()]
     newer = [each for each in every if each is not DIRECTIVES.get(each.name)]
-    # What is an alias in one product may be the only name in the other.
+    # Names take precedence over aliases: an alias in Valkey may be the only name in Redis, or vice versa.
     return MappingProxyType(_by_names(newer) | {each.name: each for each in newer})
 
 

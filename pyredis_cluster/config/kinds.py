@@ -250,7 +250,7 @@ class Choice(Kind[str]):
 
 
 class Choices(Kind[tuple[str, ...]]):
-    """Any number of the given words, stored in their declared order. `neutral` is the word for none."""
+    """Any number of the given words, stored in their declared order. `neutral` selects none of them."""
 
     multi = True
 

@@ -294,7 +294,7 @@ class _Loader:
             self._take_special(name, words, line)
 
     def _require_one_product(self, directive: Directive, line: SourceLine) -> None:
-        """Raise BadValue if one source asks for Redis and for Valkey. A later source overrides an earlier."""
+        """Raise BadValue if one file, or the command line, has both `redis-version` and `valkey-version`."""
         if self._version_directives.setdefault(line.source, directive.name) != directive.name:
             raise BadValue("redis-version and valkey-version exclude each other: keep one of them")
 

@@ -18,7 +18,7 @@ from pyredis_cluster.protocol.reply import (
 def decode(wire: bytes) -> Reply:
     """The Python value of an encoded reply, in the types that `protocol/reply.py` lists. O(bytes).
 
-    Raises ValueError if `wire` is no valid reply, which is a bug of the command.
+    Raises ValueError if `wire` is not a valid reply, which is a bug of the command.
     """
     reply, _ = _decode_at(wire, 0)
     return reply

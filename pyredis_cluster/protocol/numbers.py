@@ -90,7 +90,7 @@ def float_of_any_size(text: bytes) -> float | None:
 
 
 def is_hex_or_padded(text: bytes) -> bool:
-    """Whether a number has a form that strtod reads, but the parser of newer versions does not."""
+    """Whether a number is hexadecimal or has leading white space, which newer versions refuse."""
     return not text.isdigit() and (text[:1].isspace() or text.lstrip(b"+-")[:2] in (b"0x", b"0X"))
 
 

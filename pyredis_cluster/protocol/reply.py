@@ -176,7 +176,7 @@ _Append = Callable[[bytes], None]
 def encode(reply: Reply, resp: int = 2) -> bytes:
     """Encode a reply for protocol version `resp` (2 or 3).
 
-    Raises TypeError if `reply` is no valid reply, which is a bug of the command.
+    Raises TypeError if `reply` is not a valid reply, which is a bug of the command.
     """
     parts: list[bytes] = []
     encode_into(parts.append, reply, resp)

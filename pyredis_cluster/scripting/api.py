@@ -24,9 +24,7 @@ _BAD_COMMAND = CommandError("ERR Invalid command passed to redis.acl_check_cmd()
 _INTERNAL = CommandError("ERR internal error")
 OUT_OF_MEMORY = b"ERR not enough memory"
 SMALL_BYTES = 2048
-"""For shorter arguments and replies, free memory is not checked each time, only now and then by
-`LuaApi.check_room`.
-"""
+"""Arguments and replies below this size skip the free-memory check; `LuaApi.check_room` runs periodically."""
 
 
 class ScriptError(Exception):
@@ -72,7 +70,7 @@ class LuaApi:
         self._most_bytes = most_bytes
 
     def features(self) -> dict[str, bool]:
-        """Which of the parts of Lua that depend on the emulated version scripts get."""
+        """Map each version-dependent Lua feature to whether it is enabled on this server."""
         config = self._session.server.config
         switches = filter(config.has, ("lua-enable-deprecated-api", "lua-enable-insecure-api"))
         return {

@@ -120,7 +120,7 @@ class ScriptSession(Session):
         self._known: dict[bytes, _Plain] = {}
         """Commands that need few checks, by their names as scripts have spelled them."""
         self._plain = self._known
-        """`_known`, or an empty dict if the caller tracks keys or its permissions must be checked."""
+        """The commands that may take the fast path; empty if the caller needs key tracking or ACL checks."""
 
     def set_gate(self, bit: int, on: bool) -> None:
         """Do nothing, because the commands of scripts have checks of their own.

@@ -11,8 +11,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.interpreter import Interpreter
 
 _may_repeat = re.compile(rb"while|for|repeat|function|load|_G|env").search
-"""Code without any of these words runs each of its instructions once at most. `_G` and `getfenv` lead to
-`loadstring`, whose name a script can put together.
+"""Searches Lua source for words that allow loops or recursion.
+
+`_G` and `getfenv` count because a script can reach `loadstring` through them with a computed name.
 """
 
 

@@ -88,7 +88,10 @@ class Interpreter:
         self.run_script = parts[b"run_script"]
         self.run_function = parts[b"run_function"]
         self.prepare: Callable[[Any, int], Any] = parts[b"prepare"]
-        """Takes a compiled script and a number of keys. Returns a function that runs it with so many keys."""
+        """Takes a compiled script and a number of keys.
+
+        Returns a function that runs it with that many keys.
+        """
         self._set_client_resp = parts[b"set_client_resp"]
         self.client_resp = 2
         """The protocol version of the client that gets the replies; see `reply_with`."""
@@ -97,7 +100,7 @@ class Interpreter:
         parts[b"close"]()
         self._limits = limits
         self.used_now: Callable[[], int] = runtime.get_memory_used
-        """Returns the bytes that scripts have taken."""
+        """Returns the number of bytes that the Lua interpreter currently uses."""
         self.most_bytes = limits.memory_bytes - limits.reserve_bytes
         """Python passes no value to Lua if `used_now` would then exceed this."""
         api.attach(runtime.table_from, runtime.get_memory_used, self.most_bytes)

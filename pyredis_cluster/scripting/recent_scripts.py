@@ -1,4 +1,4 @@
-"""Forgets the scripts of EVAL that were not used for the longest time, as Redis does since 7.4."""
+"""Evicts the least recently used EVAL scripts, as Redis does since 7.4."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _MOST: Final = 500
 
 
 class RecentScripts(Scripts):
-    """The scripts that one server knows: all of SCRIPT LOAD, and the 500 of EVAL that were used last."""
+    """A server's script cache: all scripts from SCRIPT LOAD, and the 500 most recently used from EVAL."""
 
     def __init__(self, engine: Engine, server: ServerState) -> None:
         super().__init__(engine)
@@ -25,10 +25,10 @@ class RecentScripts(Scripts):
         if server.config.has("lua-enable-insecure-api"):
             server.config.on_change("lua-enable-insecure-api", self.flush)
         self._recent: dict[bytes, None] = {}
-        """The scripts that may be forgotten, by SHA1. The one that was used last is at the end."""
+        """The evictable scripts by SHA1, with the most recently used last."""
 
     def _use(self, sha: bytes) -> Code | None:
-        """The script with this SHA1, which then counts as the one that was used last; None if unknown."""
+        """Return the script with this SHA1 and mark it as most recently used; None if it is unknown."""
         recent = self._recent
         if sha in recent:
             del recent[sha]
@@ -49,9 +49,9 @@ class RecentScripts(Scripts):
         return script
 
     def load_for_ever(self, source: bytes) -> Code:
-        """Compile a script of SCRIPT LOAD, and keep it. Redis still forgets one that EVAL ran first.
+        """Compile a script for SCRIPT LOAD and exempt it from eviction. Raises CommandError if it is invalid.
 
-        Raises CommandError if the script is invalid.
+        In Redis, unlike Valkey, a script that EVAL loaded first can still be evicted.
         """
         script = super().load(source)
         if self._server.valkey is not None:

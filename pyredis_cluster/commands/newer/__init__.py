@@ -1,7 +1,7 @@
-"""What Redis has added to the commands after 7.2, and what Valkey has added since it was forked.
+"""Commands and command changes that Redis added after 7.2, or Valkey after its fork.
 
-Each module declares its part with an `Additions`, and is found without being listed anywhere. Servers of the
-default version and older ones import none of them.
+Each module declares its changes in an `Additions` object, and is discovered automatically. Servers that
+emulate the default version or an older one do not import these modules.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def newer_commands(commands: Mapping[bytes, Command], of: Version) -> Mapping[bytes, Command]:
-    """The commands of version `of`, given those of the default version."""
+    """Build the commands of version `of` from `commands`, the commands of the default version."""
     return MappingProxyType(with_additions(commands, declared(Additions), of))
 
 

@@ -24,7 +24,7 @@ _FILTERS = f"{KILL_FILTERS} | [MAXAGE maxage:integer@7.4.0,valkey-8.0.0]"
     history="`MAXAGE` is a filter.",
 )
 def client_kill(call: Call, argv: list[bytes]) -> Reply:
-    """CLIENT KILL with the filter `MAXAGE seconds`, for clients that have been connected at least so long."""
+    """CLIENT KILL with the filter `MAXAGE seconds`, which matches connections of at least that age."""
     return kill_clients(call, argv, _filter_or_age)
 
 

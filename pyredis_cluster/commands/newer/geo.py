@@ -34,7 +34,7 @@ _SEARCH = (
 
 
 def _with_short_coordinates(handler: Handler) -> Handler:
-    """Wrap a handler so that coordinates have as few digits as other floating-point numbers."""
+    """Wrap a geo handler to format coordinates in the shortest form, not with 17 decimals."""
     return lambda call, argv: _shortened(handler(call, argv))
 
 
@@ -72,7 +72,7 @@ def _with_polygons(handler: Handler, *, stores: bool) -> Handler:
 
 
 def _is_by_polygon(options: list[bytes]) -> bool:
-    """Whether the first word about the area is BYPOLYGON. Later in the request, that may name a member."""
+    """Whether the first BY... or FROM... option is BYPOLYGON. A later `bypolygon` may be a member name."""
     about_area = (word for word in map(bytes.lower, options) if word.startswith((b"by", b"from")))
     return next(about_area, None) == b"bypolygon"
 

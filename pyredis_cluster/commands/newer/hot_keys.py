@@ -218,7 +218,7 @@ def _report(call: Call, tracked: HotKeys) -> Iterator[tuple[str, Reply]]:
 
 
 def _ranges(slots: frozenset[int]) -> Iterator[list[int]]:
-    """Runs of slots as `[first, last]`, and single ones as `[slot]`."""
+    """Group consecutive slots as `[first, last]`; an isolated slot becomes `[slot]`."""
     for first, last in ranges_of(slots):
         yield [first] if first == last else [first, last]
 

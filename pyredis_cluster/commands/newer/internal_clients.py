@@ -28,7 +28,7 @@ connection = Additions("connection")
 def _auth(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     """AUTH "internal connection" secret
 
-    `OK`. The client has all permissions from now on. `older` logs in all other users.
+    `OK`. The client has all permissions from now on. Other AUTH requests go to the handler `older`.
     """
     if len(argv) != 3 or argv[1] != INTERNAL_USER:
         return older(call, argv)

@@ -12,12 +12,12 @@ memory = Additions("server")
 
 
 def with_zeros(after: str, *names: str) -> Wrap:
-    """Make a wrapper for MEMORY STATS that adds fields about memory which this server never uses."""
+    """Make a MEMORY STATS wrapper that inserts the fields `names`, always 0, after the field `after`."""
     return around(lambda older, call, argv: _inserted(older(call, argv), after, dict.fromkeys(names, 0)))
 
 
 def _inserted(stats: dict[str, Reply], after: str, added: dict[str, Reply]) -> dict[str, Reply]:
-    """`stats` with the fields `added` behind the field `after`."""
+    """A copy of `stats` with the fields `added` inserted after the field `after`."""
     shown = {}
     for name, value in stats.items():
         shown[name] = value

@@ -12,11 +12,11 @@ from pyredis_cluster.protocol.reply import Reply
 objects = Additions("generic")
 
 _EMBEDDED_BYTES = 41
-"""The room for a key and its string in an object with the encoding `embstr`."""
+"""The maximum combined size of a key and its string value for the encoding `embstr`."""
 
 
 def _encoding(call: Call, argv: list[bytes], expiry_bytes: int) -> Reply:
-    """OBJECT ENCODING, where the key and `expiry_bytes` for an expiry time count towards a string's size."""
+    """OBJECT ENCODING, counting the key and any expiry time (`expiry_bytes`) towards the `embstr` limit."""
     name = object_encoding(call, argv)
     if name != b"embstr":
         return name

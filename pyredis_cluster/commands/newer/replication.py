@@ -26,12 +26,12 @@ _MAX_PART = 255
 
 
 def _check_channel(call: Call, replica: Replica, value: bytes) -> None:
-    """Check the mark of a second connection. It has no effect, since no replica is asked to open one."""
+    """Validate REPLCONF rdb-channel (0 or 1). It has no effect, since a full sync uses one connection."""
     zero_or_one(value)
 
 
 def _refuse_pairing(message: str, call: Call, replica: Replica, value: bytes) -> None:
-    """Refuse to pair two connections of a replica: no client waits for a second one."""
+    """Refuse the REPLCONF option that names a replica's separate RDB connection, as none is ever opened."""
     raise CommandError(f"{message} {integer(value)}")
 
 
@@ -49,7 +49,7 @@ def _set_version(call: Call, replica: Replica, value: bytes) -> None:
 
 def _set_node_id(call: Call, replica: Replica, value: bytes) -> None:
     node_id = as_text(value)
-    # This raises the error for an unknown node.
+    # Called only to raise an error if the node id is unknown.
     cluster_node(call).failure_reports(node_id)
     replica.node_id = node_id
 

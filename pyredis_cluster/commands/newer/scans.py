@@ -20,7 +20,7 @@ _VALKEY = "valkey-8.0.0"
 _SYNTAX = "key cursor [MATCH pattern] [COUNT count]"
 _TYPES = frozenset((b"string", b"list", b"set", b"zset", b"hash", b"stream"))
 _FLAGS = {b"novalues": b"HSCAN", b"noscores": b"ZSCAN"}
-"""The options without an argument, and the command that has each."""
+"""Maps each scan option that takes no argument to the command that accepts it."""
 
 
 def check_key_option(name: bytes, argument: bytes | None = None) -> None:
@@ -61,7 +61,7 @@ def _with_strict_cursor(handler: Handler, cursor_at: int = 2) -> Handler:
 
 
 def _with_flag(handler: Handler, flag: bytes) -> Handler:
-    """Wrap a scan of pairs: with the option `flag`, it returns only the first element of each pair."""
+    """Wrap HSCAN or ZSCAN to accept `flag` (NOVALUES or NOSCORES), which omits the values or scores."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         places = set(_places(flag, argv, 2))
@@ -72,7 +72,7 @@ def _with_flag(handler: Handler, flag: bytes) -> Handler:
 
 
 def _refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
-    """Wrap a scan that lacks the option `flag`: the error names the command that has it."""
+    """Wrap a scan command to refuse the option `flag`, with an error naming the command that accepts it."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         try:
@@ -101,7 +101,7 @@ def _with_known_types(handler: Handler) -> Handler:
     return run
 
 
-# The order matters: each wrapper gets the request as the ones below it have changed it.
+# The order matters: wrappers declared later run first, and may change the request for earlier ones.
 scans.since(_VALKEY, "SCAN", wrap=_with_known_types)
 scans.since(_BOTH, "SCAN", wrap=partial(_refusing, flag=b"novalues", cursor_at=1))
 scans.since(_VALKEY, "SCAN", wrap=partial(_refusing, flag=b"noscores", cursor_at=1))

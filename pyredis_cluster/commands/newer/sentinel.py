@@ -1,4 +1,4 @@
-"""What Redis has changed about the command SENTINEL."""
+"""Changes to the SENTINEL command after Redis 7.2."""
 
 from __future__ import annotations
 
@@ -11,7 +11,11 @@ from pyredis_cluster.version import Version
 
 
 def with_redis_changes(commands: Mapping[bytes, Command], of: Version) -> dict[bytes, Command]:
-    """SENTINEL in version `of`. The changes are not at module level, since other servers lack the command."""
+    """Return `commands` with the changes to SENTINEL up to Redis version `of`.
+
+    The changes are declared inside this function because module-level ones apply to all servers, and only
+    sentinels have the command.
+    """
     changes = Additions("sentinel")
     changes.since("7.4.0", "SENTINEL CONFIG", wrap=reworded("]/ SET", "] / SET"))
     return with_additions(commands, [changes], of)

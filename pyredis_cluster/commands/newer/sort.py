@@ -12,7 +12,7 @@ sort = Additions("generic")
 
 
 def leaves_slot(pattern: bytes, key: bytes) -> bool:
-    """Whether keys that match `pattern` may be in another slot than `key`."""
+    """Whether keys that match `pattern` may be in a different slot from `key`."""
     if b"*" not in pattern:
         return key_slot(pattern) != key_slot(key)
     before, _, rest = pattern.partition(b"{")
@@ -21,7 +21,7 @@ def leaves_slot(pattern: bytes, key: bytes) -> bool:
 
 
 def _names_other_slot(pattern: bytes, key: bytes) -> bool:
-    """Like `leaves_slot`, but `#`, which stands for the element itself, is not taken for a key."""
+    """Whether a SORT pattern may name keys outside the slot of `key`. False for `#`, the element itself."""
     return pattern != b"#" and leaves_slot(pattern, key)
 
 

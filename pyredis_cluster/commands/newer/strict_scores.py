@@ -14,7 +14,10 @@ _SINCE = "8.0.0,valkey-9.1.0"
 
 
 def _strict(first: int, *, needs_option: bool = False) -> Wrap:
-    """Wrap a command whose range is at index `first`. With `needs_option`, only BYSCORE makes it scores."""
+    """Make a wrapper that refuses hexadecimal or space-padded bounds in the score range at index `first`.
+
+    With `needs_option`, the check applies only to requests with BYSCORE.
+    """
 
     def wrap(handler: Handler) -> Handler:
         def run(call: Call, argv: list[bytes]) -> Reply:

@@ -126,7 +126,7 @@ def _has_comparison(options: list[bytes]) -> bool:
 def delex(call: Call, argv: list[bytes]) -> Reply:
     """DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]
 
-    1 if the key was deleted, else 0. With a condition, raises an error if the key is no string.
+    1 if the key was deleted, else 0. With a condition, raises an error if the key is not a string.
     """
     if len(argv) == 2:
         return del_(call, argv)
@@ -199,7 +199,7 @@ def _set_handler(known: Known, *, delete: DeleteOverdue | None = None) -> Handle
 
 
 def _may_set(call: Call, key: bytes, options: Options) -> bool:
-    """Whether the key meets the conditions of a SET. A comparison raises WRONG_TYPE."""
+    """Whether SET's condition (NX, XX, IFEQ, ...) holds. Comparing a non-string value raises WRONG_TYPE."""
     flags = options.flags
     if flags & (NX | XX) and (call.db.write_any(key) is None) != bool(flags & NX):
         return False

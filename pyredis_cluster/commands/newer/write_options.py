@@ -9,7 +9,7 @@ from pyredis_cluster.commands.expire_options import PXAT, TIMES
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR
 
-# These flags continue those of `expire_options`.
+# These flags use the bits after the ones defined in `expire_options`.
 FNX, FXX, IFEQ, IFNE, IFDEQ, IFDNE = (PXAT << shift for shift in range(1, 7))
 COMPARISONS = IFEQ | IFNE | IFDEQ | IFDNE
 
@@ -52,7 +52,7 @@ class Options:
         return self.argv[self._last(flags) + 1]
 
     def rewritten(self, when_ms: int | None = None, *, without: int = 0) -> list[bytes]:
-        """The request for replicas: its time is `PXAT when_ms`, and it lacks the options in `without`."""
+        """The request to propagate: the expiry becomes `PXAT when_ms`; options in `without` are dropped."""
         argv = self.argv.copy()
         if when_ms is not None and not self.flags & PXAT:
             at = self._last(TIMES)

@@ -28,7 +28,7 @@ def _ignore(*arguments: object, **options: object) -> None:
 
 
 class _NoHost:
-    """Stands for the process around the copied server: it gives information, but ignores all instructions."""
+    """The host of the copied server: forwards logging and process information, and ignores other calls."""
 
     def __init__(self, host: Host) -> None:
         self.log = host.log

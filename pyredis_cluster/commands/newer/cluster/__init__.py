@@ -1,4 +1,4 @@
-"""What versions after 7.2 have added to cluster mode."""
+"""Cluster commands that were added or changed after Redis 7.2."""
 
 from __future__ import annotations
 
@@ -10,5 +10,8 @@ from pyredis_cluster.execution.interfaces.newer_cluster import NewerCluster
 
 
 def newer_node(call: Call) -> NewerCluster:
-    """The cluster interface of a server after 7.2. Raises CommandError if the server is no cluster node."""
+    """The cluster interface of a server after 7.2.
+
+    Raises CommandError if the server is not a cluster node.
+    """
     return cast(NewerCluster, cluster_node(call))

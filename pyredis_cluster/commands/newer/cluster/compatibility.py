@@ -33,7 +33,7 @@ def _with_count(server: ServerState, fields: Fields) -> Fields:
 
 
 def sample_commands(server: ServerState) -> None:
-    """Check the commands of a standalone server whenever the ratio is above 0."""
+    """Count sampled commands that a cluster would refuse, as set by `cluster-compatibility-sample-ratio`."""
     transaction_slots: set[int] = set()
 
     def check(session: Session, entry: Entry, argv: list[bytes], reply: Reply, elapsed_ns: int) -> None:
@@ -61,7 +61,7 @@ def sample_commands(server: ServerState) -> None:
 
 
 def _add_slot_of_script(session: ScriptSession, slots: set[int]) -> None:
-    """Add the slot to which a cluster would restrict the running script: that of its first key."""
+    """Add to `slots` the slot of the script's first key, if a cluster would restrict the script to it."""
     run = session.run
     if run is not None and not run.code.allows_cross_slot:
         if run.slot < 0:
@@ -70,7 +70,7 @@ def _add_slot_of_script(session: ScriptSession, slots: set[int]) -> None:
 
 
 def _refused_arguments(session: Session, name: str, argv: list[bytes], reply: Reply) -> int:
-    """How often a request uses another database than 0, or a pattern for keys in other slots."""
+    """Count the arguments that a cluster would refuse: databases other than 0, cross-slot SORT patterns."""
     if name == "select":
         return bool(integer_or_none(argv[1]))
     if isinstance(reply, CommandError):

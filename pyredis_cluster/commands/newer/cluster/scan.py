@@ -38,7 +38,7 @@ _CURSOR = re.compile(rb"([^-]*)-([^-]*)-\+?([0-9]{1,20})")
 _LITERAL_START = re.compile(rb"[^*?[\\]*")
 _TAGGED = re.compile(rb"[^{]*\{[^}]+\}")
 _MOST_CALLS_PER_SLOT = 32
-"""Each call reads all keys of its slot. So a large slot is returned in larger parts than COUNT says."""
+"""Limits the CLUSTERSCAN calls per slot, since each reads all keys of the slot. Replies may exceed COUNT."""
 
 cluster = Additions("cluster")
 
@@ -72,7 +72,7 @@ def clusterscan(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTERSCAN cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]
 
     An array of the next cursor, 0 at the end, and an array of keys. Raises an error for an invalid cursor or
-    option, and for a cursor of another slot than SLOT.
+    option, and for a cursor whose slot differs from SLOT.
     """
     node = newer_node(call)
     options = _parse_options(argv[2:])
@@ -143,7 +143,7 @@ def _slot_of_pattern(pattern: bytes) -> int | None:
 
 @cache
 def _tags() -> dict[int, bytes]:
-    """For each slot, the first of the shortest tags of digits and letters. Valkey uses the same ones."""
+    """Map each slot to the shortest alphanumeric hash tag that hashes to it. Valkey uses the same tags."""
     alphabet = (digits + ascii_letters).encode()
     candidates = (bytes(tag) for length in (1, 2, 3) for tag in product(alphabet, repeat=length))
     tags: dict[int, bytes] = {}

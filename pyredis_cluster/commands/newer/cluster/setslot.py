@@ -34,7 +34,8 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER SETSLOT slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE> [TIMEOUT timeout]
 
     `OK`, once the replicas and this node have made the change. NOREPLICAS if a replica has not confirmed it
-    within `timeout` milliseconds; this node is then unchanged. Raises the errors of Redis 7.2.
+    within `timeout` milliseconds; this node is then unchanged. Raises an error if this node is a replica, or
+    if the slot, the node or the change is invalid.
     """
     node, server = newer_node(call), call.server
     if node.is_replica and not call.session.obeys:

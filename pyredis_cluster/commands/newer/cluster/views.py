@@ -1,4 +1,4 @@
-"""CLUSTER HELP after 7.2, and what else has changed about the subcommands that show the cluster."""
+"""Changes after Redis 7.2 to CLUSTER HELP and other read-only CLUSTER subcommands."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ cluster.since(
 def keyslot(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER KEYSLOT key
 
-    The hash slot of the key, even if this server is no cluster node.
+    The hash slot of the key, even if this server is not a cluster node.
     """
     return key_slot(argv[2])
 

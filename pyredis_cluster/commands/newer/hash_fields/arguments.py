@@ -46,7 +46,7 @@ _OF_OTHER_COMMAND = CommandError("ERR unknown argument")
 
 @dataclass(slots=True)
 class Request:
-    """A parsed HGETEX or HSETEX. `words` are its fields or, in HSETEX, fields and values by turns."""
+    """A parsed HGETEX or HSETEX. `words` holds the fields; for HSETEX, alternating fields and values."""
 
     options: Options
     words: list[bytes] = field(default_factory=list)
@@ -62,7 +62,7 @@ def unix_ms(call: Call, amount: int, unit: int) -> int:
 
 
 def parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
-    """Parse a time and convert it like `unix_ms`. Raises an error if it is negative or too late."""
+    """Parse an expiry argument as a Unix time in milliseconds. Raises an error if negative or too large."""
     amount = integer(text)
     if amount < 0:
         raise _NEGATIVE
@@ -73,7 +73,7 @@ def parse_time(call: Call, text: bytes, unit: int, command: str) -> int:
 
 
 def last_fields(argv: list[bytes], at: int = 2, bad_count: CommandError = _BAD_COUNT) -> list[bytes]:
-    """The fields of a request that has FIELDS at index `at`, and ends with them. Raises CommandError."""
+    """Parse the final `FIELDS numfields field ...` at index `at`; return the fields. Raises CommandError."""
     if argv[at].lower() != b"fields":
         raise _FIELDS_MISPLACED
     fields = argv[at + 2 :]
@@ -83,7 +83,10 @@ def last_fields(argv: list[bytes], at: int = 2, bad_count: CommandError = _BAD_C
 
 
 def parse_hexpire(argv: list[bytes]) -> tuple[int, slice]:
-    """The flag of the condition in an HEXPIRE request, and where its fields are. Raises CommandError."""
+    """Parse HEXPIRE into its NX/XX/GT/LT flag and the slice of `argv` with the fields.
+
+    Raises CommandError.
+    """
     condition = CONDITIONS.get(argv[3].lower(), 0)
     at = 4 if condition else 3
     last_fields(argv, at, _BAD_COUNT_TO_EXPIRE)
@@ -91,7 +94,10 @@ def parse_hexpire(argv: list[bytes]) -> tuple[int, slice]:
 
 
 def parse_hexpire_in_any_order(argv: list[bytes]) -> tuple[int, slice]:
-    """Like `parse_hexpire`, but the condition may follow the fields."""
+    """Parse an HEXPIRE whose condition (NX, XX, GT or LT) may come before or after the fields.
+
+    Returns the condition's flag and the slice of `argv` with the fields. Raises CommandError.
+    """
     conditions = 0
     place = None
     at = 3
@@ -132,7 +138,7 @@ def parse_hsetex(call: Call, argv: list[bytes]) -> Request:
     """Parse an HSETEX that ends with its fields and values. Raises CommandError."""
     request = Request(Options(argv))
     at = 2
-    # The loop ends: the arity asks for more words than valid options can have.
+    # `at` stays within `argv`: the arity of HSETEX requires more arguments than valid options can fill.
     while argv[at].lower() != b"fields":
         if not _FLAGS.get(argv[at].lower(), 0) & _OF_HSETEX:
             raise _unknown(argv[at])
@@ -171,7 +177,7 @@ def parse_in_any_order(command: str, call: Call, argv: list[bytes]) -> Request:
 
 
 def _place_of_fields(argv: list[bytes], at: int, bad_count: CommandError, width: int = 1) -> slice:
-    """Where the fields are that follow FIELDS at index `at`. Each has `width` words."""
+    """The slice of `argv` after the `FIELDS numfields` at index `at`, with `width` arguments per field."""
     stop = at + 2 + width * integer_between(argv[at + 1], 1, _MOST_FIELDS, bad_count)
     if stop > len(argv):
         raise _TOO_FEW

@@ -1,4 +1,4 @@
-"""Reads and changes the times of hash fields. Events and propagation are left to the caller."""
+"""Reads and changes the expiry times of hash fields. Events and propagation are left to the caller."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyredis_cluster.keyspace.field_expiry import TimedDatabase
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 
-# The replies for one field.
+# The result codes that HEXPIRE, HTTL and HPERSIST return for each field.
 NO_FIELD: Final = -2
 NO_TIME: Final = -1
 NOT_MET: Final = 0
@@ -21,7 +21,7 @@ DELETED: Final = 2
 
 
 def database(call: Call) -> TimedDatabase:
-    """The selected database. In every version that has these commands, it expires fields."""
+    """The selected database, cast to the type that supports field expiry."""
     return cast("TimedDatabase", call.db)
 
 
@@ -31,7 +31,7 @@ def times_of(value: Hash) -> Mapping[bytes, int]:
 
 
 def shown_times(value: Hash | None, fields: list[bytes], show: Callable[[int], int]) -> list[int]:
-    """For each field, `show` of its expiry time, or NO_TIME or NO_FIELD."""
+    """Each field's expiry time, converted by `show`; NO_TIME if it has none, NO_FIELD if it is missing."""
     if value is None:
         return [NO_FIELD] * len(fields)
     times = times_of(value)
@@ -44,10 +44,10 @@ def shown_times(value: Hash | None, fields: list[bytes], show: Callable[[int], i
 def set_times(
     call: Call, key: bytes, value: Hash, fields: list[bytes], when_ms: int, conditions: int = 0
 ) -> list[int]:
-    """Let fields expire at `when_ms`, or delete them if that has passed. Returns the reply for each.
+    """Set the fields to expire at `when_ms`, or delete them if that time has passed.
 
-    `conditions` are the flags of NX, XX, GT and LT. If a field gets a time, a `TimedHash` may replace `value`
-    in the database.
+    Returns a result code per field. `conditions` are the flags of NX, XX, GT and LT. If a field gets an
+    expiry time, a `TimedHash` may replace `value` in the database.
     """
     db = database(call)
     is_past = has_passed(call, when_ms)
@@ -71,7 +71,7 @@ def set_times(
 
 
 def remove_times(value: Hash | None, fields: list[bytes]) -> list[int]:
-    """Let fields live forever. Returns the reply for each."""
+    """Remove the expiry times of the fields. Returns HPERSIST's result code for each field."""
     replies = []
     for field in fields:
         if value is None or field not in value.fields:
@@ -84,7 +84,7 @@ def remove_times(value: Hash | None, fields: list[bytes]) -> list[int]:
 def get_and_set_times(
     call: Call, key: bytes, value: Hash, fields: list[bytes], when_ms: int | None
 ) -> tuple[list[bytes | None], list[int]]:
-    """Set the time of fields, or remove it if `when_ms` is None. Returns their values, and their replies."""
+    """Set the fields' expiry time, or remove it if `when_ms` is None. Returns values and result codes."""
     found = list(map(value.fields.get, fields))
     replies = remove_times(value, fields) if when_ms is None else set_times(call, key, value, fields, when_ms)
     # A field that is named twice may be gone the second time.
@@ -92,12 +92,12 @@ def get_and_set_times(
 
 
 def fields_with(wanted: int, fields: list[bytes], replies: list[int]) -> list[bytes]:
-    """The fields whose reply is `wanted`."""
+    """The fields whose result code in `replies` equals `wanted`."""
     return [field for field, reply in zip(fields, replies, strict=True) if reply == wanted]
 
 
 def may_set(value: Hash | None, fields: list[bytes], flags: int) -> bool:
-    """Whether HSETEX may set fields: with FNX in `flags` none must exist, with FXX all."""
+    """Whether HSETEX's condition holds: FNX requires that none of the fields exist, FXX that all do."""
     exist = (value is not None and field in value.fields for field in fields)
     if flags & FNX:
         return not any(exist)
@@ -105,7 +105,7 @@ def may_set(value: Hash | None, fields: list[bytes], flags: int) -> bool:
 
 
 def set_values(call: Call, value: Hash, pairs: list[bytes], *, keep_times: bool) -> None:
-    """Set the fields in `pairs`, which has fields and values by turns."""
+    """Set hash fields from `pairs`, a flat list of alternating fields and values."""
     store = value.change if keep_times else value.set
     for field, data in zip(pairs[::2], pairs[1::2], strict=True):
         store(field, data, call.keyspace.limits)

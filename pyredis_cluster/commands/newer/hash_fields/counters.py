@@ -1,4 +1,4 @@
-"""What replicas get for HINCRBYFLOAT, HINCRBY and HSETNX where fields expire.
+"""Propagation of HINCRBYFLOAT, HINCRBY and HSETNX in versions with hash field expiry.
 
 Older versions propagate HINCRBYFLOAT as HSET, which would remove the expiry time of the field.
 """
@@ -20,7 +20,7 @@ hashes: Final = Additions("hash")
 
 @hashes.since("7.4.0", "HINCRBYFLOAT")
 def hincrbyfloat_with_time(call: Call, argv: list[bytes]) -> Reply:
-    """HINCRBYFLOAT, propagated as HSET and HPEXPIREAT. Redis 8.0.2 forgets the latter; we do not."""
+    """HINCRBYFLOAT, propagated as HSET, plus HPEXPIREAT if the field expires (which Redis 8.0.2 omits)."""
     reply = hincrbyfloat(call, argv)
     _, key, field, _ = argv
     if (when_ms := _times(call, key).get(field)) is not None:
@@ -38,7 +38,7 @@ def hincrbyfloat_keeping_time(call: Call, argv: list[bytes]) -> Reply:
 
 @hashes.since("valkey-9.0.0", "HINCRBYFLOAT")
 def hincrbyfloat_of_valkey(call: Call, argv: list[bytes]) -> Reply:
-    """HINCRBYFLOAT, propagated as its result."""
+    """HINCRBYFLOAT, propagated as an HSET of the new value, or as HSETEX if the field has an expiry time."""
     text = add_float(call, argv)
     _propagate_result(call, argv[1], argv[2], text)
     return text
@@ -46,7 +46,7 @@ def hincrbyfloat_of_valkey(call: Call, argv: list[bytes]) -> Reply:
 
 @hashes.since("valkey-9.0.0", "HINCRBY")
 def hincrby_of_valkey(call: Call, argv: list[bytes]) -> Reply:
-    """HINCRBY, propagated as its result if any field of the hash expires."""
+    """HINCRBY, propagated as an HSET or HSETEX of the new value if any field of the hash expires."""
     number = hincrby(call, argv)
     if _times(call, argv[1]):
         _propagate_result(call, argv[1], argv[2], b"%d" % number)
@@ -55,7 +55,7 @@ def hincrby_of_valkey(call: Call, argv: list[bytes]) -> Reply:
 
 @hashes.since("valkey-9.0.0", "HSETNX")
 def hsetnx_of_valkey(call: Call, argv: list[bytes]) -> Reply:
-    """HSETNX, propagated as its result if any field of the hash expires."""
+    """HSETNX, propagated as HSET or HSETEX if any field of the hash has an expiry time."""
     was_set = hsetnx(call, argv)
     if was_set and _times(call, argv[1]):
         _propagate_result(call, *argv[1:])

@@ -79,7 +79,7 @@ def hexpire(
 
 
 def report_deleted(call: Call, key: bytes, value: Hash, fields: list[bytes]) -> None:
-    """Publish and propagate that fields were deleted by a time in the past. Deletes an empty hash."""
+    """Publish `hdel` and propagate HDEL for fields given a past expiry time. Deletes the hash if empty."""
     for field in fields:
         call.propagate(b"HDEL", key, field)
     call.db.changed(key, NOTIFY_HASH, b"hdel", len(fields))

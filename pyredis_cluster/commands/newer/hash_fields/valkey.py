@@ -41,7 +41,7 @@ hashes: Final = Additions("hash")
 
 _FIRST: Final = "valkey-9.0.0"
 _COMPLEXITY: Final = f"{expiry.COMPLEXITY}."
-# In COMMAND DOCS, `numfields` has the index of a key specification, although it is no key.
+# In COMMAND DOCS, `numfields` has the index of a key specification, although it is not a key.
 _FIELDS: Final = "FIELDS (numfields:integer#0 field ...)"
 _PAIRS: Final = "FIELDS (numfields:integer#0 field value [field value ...])"
 _HSETEX_SYNTAX: Final = f"fields-condition=[FNX | FXX] [{TIME_SYNTAX} | KEEPTTL] {_PAIRS}"
@@ -82,7 +82,7 @@ def httl(unit: int, call: Call, argv: list[bytes]) -> Reply:
 
 @hashes.since(_FIRST, "HPERSIST", syntax=f"key {_FIELDS}", complexity=_COMPLEXITY)
 def hpersist(call: Call, argv: list[bytes]) -> Reply:
-    """HPERSIST, which counts a change for each field."""
+    """Valkey's HPERSIST: each removed expiry time counts towards `rdb_changes_since_last_save`."""
     fields = _counted_words(argv, 2)
     replies = remove_times(call.db.write(argv[1], Hash), fields)
     if changes := replies.count(DONE):
@@ -97,7 +97,7 @@ def hpersist(call: Call, argv: list[bytes]) -> Reply:
     complexity="O(N) where N is the number of fields to be retrieved and deleted.",
 )
 def hgetdel(call: Call, argv: list[bytes]) -> Reply:
-    """HGETDEL, which is propagated as it came."""
+    """Valkey's HGETDEL: the request is propagated unchanged."""
     fields = _counted_words(argv, 2)
     return take_fields(call, argv[1], call.db.write(argv[1], Hash), fields)
 
@@ -110,7 +110,7 @@ def hgetdel(call: Call, argv: list[bytes]) -> Reply:
     complexity=_COMPLEXITY,
 )
 def hgetex(call: Call, argv: list[bytes]) -> Reply:
-    """HGETEX, which counts a hit or a miss."""
+    """Valkey's HGETEX: the key lookup counts as a keyspace hit or miss."""
     options, fields = _parse(argv, GETEX_OPTIONS, width=1)
     key = argv[1]
     value = None if call.db.look(key) is None else call.db.write(key, Hash)
@@ -128,7 +128,7 @@ def hgetex(call: Call, argv: list[bytes]) -> Reply:
 
 
 def hsetex(known: Known, call: Call, argv: list[bytes]) -> Reply:
-    """HSETEX with the options `known`. NX and XX ask that the key is missing or exists."""
+    """Valkey's HSETEX, accepting the options in `known`. NX requires a missing key, XX an existing one."""
     options, pairs = _parse(argv, known, width=2)
     key, fields, flags = argv[1], pairs[::2], options.flags
     db = call.db
@@ -165,8 +165,8 @@ def _report_expired(call: Call, key: bytes, value: Hash, fields: list[bytes]) ->
 
 
 def _parse(argv: list[bytes], known: Known, *, width: int) -> tuple[Options, list[bytes]]:
-    """The options of HGETEX or HSETEX, and the words of the fields, `width` for each."""
-    # Valkey takes a key with the name `fields` for the keyword, so its replicas cannot run such a request.
+    """Parse HGETEX or HSETEX into its options and the arguments after `numfields` (`width` per field)."""
+    # Valkey mistakes a key named `fields` for the keyword, so its replicas cannot run such a request.
     at = _find_keyword(argv, 1)
     return Options.parse(argv, known, 2, max(at, 2)), _counted_words(argv, at, width)
 
@@ -215,7 +215,7 @@ def _with_checked_keyword(handler: Handler) -> Handler:
 
 def _declare(unit: int, time: str, setter: str, getter: str) -> None:
     syntax = f"key {time}:integer [NX | XX | GT | LT]"
-    # Only HEXPIRE is documented as in Redis.
+    # In Valkey's COMMAND DOCS, only HEXPIRE has the same syntax as in Redis.
     syntax += f" {FIELDS_SYNTAX}" if unit == EX else f"@{_FIRST} {_FIELDS}"
     hashes.since(_FIRST, setter, syntax=syntax, complexity=_COMPLEXITY)(
         partial(hexpire, setter.lower(), unit)

@@ -110,7 +110,10 @@ def hgetex(call: Call, argv: list[bytes], parse: Parser = parse_hgetex) -> Reply
 
 
 def report_times(call: Call, key: bytes, fields: list[bytes], when_ms: int | None, changes: int) -> None:
-    """Publish and propagate that HGETEX has set the time of fields, or removed it if `when_ms` is None."""
+    """Publish the event and propagate the command for an HGETEX that changed the fields' expiry time.
+
+    `when_ms` is the new expiry time, or None if it was removed.
+    """
     if when_ms is None:
         call.db.changed(key, NOTIFY_HASH, b"hpersist", changes)
         call.propagate(b"HPERSIST", key, *counted(fields))

@@ -35,7 +35,7 @@ class NewSection(NamedTuple):
     groups: tuple[str, ...]
     fields: NewFields
     if_named: NewFields | None
-    """Takes the place of `fields` if the request names the section itself."""
+    """Used instead of `fields` if INFO asks for this section by name, not through a group such as `all`."""
 
 
 @dataclass(slots=True)
@@ -43,9 +43,9 @@ class Layout:
     """All additions to the INFO of one version."""
 
     following: dict[str, list[NewFields]] = field(default_factory=dict)
-    """By the name of the field that they follow."""
+    """The functions that yield added fields, keyed by the name of the field after which they are inserted."""
     edits: dict[str, list[Edit]] = field(default_factory=dict)
-    """By the title of their section."""
+    """The functions that rewrite a section, keyed by the section's title."""
     sections: list[NewSection] = field(default_factory=list)
 
     def extended(self, server: ServerState, title: str, fields: Fields) -> Fields:
@@ -73,11 +73,11 @@ class InfoAdditions:
         return self._declare(since, lambda layout, new: layout.following.setdefault(name, []).append(new))
 
     def zeros(self, name: str, since: str, *names: str) -> None:
-        """Declare counters that follow the field `name`, and count things that never happen here."""
+        """Declare the INFO fields `names`, which are always 0 on this server, after the field `name`."""
         self.after(name, since)(lambda server: dict.fromkeys(names, 0).items())
 
     def edit(self, title: str, since: str) -> Callable[[Edit], Edit]:
-        """Declare a function that changes a section in any way, once it has all fields from `after`."""
+        """Decorator: register a function that rewrites section `title` after new fields are inserted."""
         return self._declare(since, lambda layout, edit: layout.edits.setdefault(title, []).append(edit))
 
     def section(
@@ -89,7 +89,11 @@ class InfoAdditions:
         groups: tuple[str, ...] = ("default", "all", "everything"),
         if_named: NewFields | None = None,
     ) -> Callable[[NewFields], NewFields]:
-        """Declare a section. `NewSection` describes the arguments."""
+        """Decorator: add the INFO section `title` after the section `after`, in versions from `since` on.
+
+        `groups` are the INFO arguments, such as `all`, that include the section. `if_named` supplies the
+        fields instead when the section is requested by name.
+        """
         return self._declare(
             since,
             lambda layout, fields: layout.sections.append(NewSection(title, after, groups, fields, if_named)),

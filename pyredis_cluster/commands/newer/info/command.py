@@ -1,4 +1,4 @@
-"""INFO of the versions after the default one, with all that the modules of `newer` add to it."""
+"""The INFO command of versions after 7.2, including the fields and sections declared in `newer`."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def newer_sections(server: ServerState, wanted: set[str]) -> list[tuple[str, Fie
 
 
 def extended(server: ServerState, sections: list[tuple[str, Fields]]) -> list[tuple[str, Fields]]:
-    """The same sections with the fields that the server's version has added."""
+    """Return `sections` with the INFO fields added by the server's emulated version."""
     layout = _layout(server.version)
     return [(title, layout.extended(server, title, fields)) for title, fields in sections]
 

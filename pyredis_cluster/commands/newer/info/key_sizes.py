@@ -47,7 +47,10 @@ def _key_sizes(server: ServerState, *, is_exact: bool = False) -> Fields:
 def _histograms(
     index: int, names: dict[bytes, str], sizes: Iterable[tuple[bytes, int]], weight: int
 ) -> Fields:
-    """A field for each type in `names`. `sizes` are pairs of a type and a size, each for `weight` keys."""
+    """Yield an INFO field with a size histogram for each type in `names` that occurs in database `index`.
+
+    `sizes` holds (type, size) pairs, each of which represents `weight` keys.
+    """
     counts = sorted(Counter((kind, size.bit_length()) for kind, size in sizes).items())
     for wanted, name in names.items():
         bins = [f"{_BINS[bits]}={count * weight}" for (kind, bits), count in counts if kind == wanted]

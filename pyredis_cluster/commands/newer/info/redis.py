@@ -14,7 +14,8 @@ if TYPE_CHECKING:
 
 info = InfoAdditions()
 
-# A full sync uses one link here, so a replica buffers nothing meanwhile. And there is only thread 0.
+# These fields are always 0: a full sync uses one connection, so a replica buffers no commands during it, and
+# this server has no extra I/O threads.
 info.zeros("mem_total_replication_buffers", "8.0.0", "mem_replica_full_sync_buffer")
 info.zeros("slave_repl_offset", "8.0.0", "replica_full_sync_buffer_size", "replica_full_sync_buffer_peak")
 info.zeros(
@@ -84,6 +85,9 @@ def _with_threads(server: ServerState, fields: Fields) -> Fields:
 
 @info.edit("Errorstats", "7.4.0")
 def _unless_too_many(server: ServerState, fields: Fields) -> Fields:
-    """Redis gives up this section when there are too many error codes, until CONFIG RESETSTAT."""
+    """Replace the Errorstats fields with ERRORSTATS_DISABLED if too many error codes were seen.
+
+    As in Redis, this lasts until CONFIG RESETSTAT.
+    """
     has_overflown = b"ERRORSTATS_OVERFLOW" in server.statistics.errors
     return [("errorstat_ERRORSTATS_DISABLED", "count=1")] if has_overflown else fields

@@ -30,7 +30,7 @@ _GRADUAL_TRIMS: Final = (
     *("active_trim_running", "active_trim_current_job_keys", "active_trim_current_job_trimmed"),
     *("stats_active_trim_started", "stats_active_trim_completed", "stats_active_trim_cancelled"),
 )
-"""Fields of CLUSTER INFO about keys that are deleted bit by bit. Here they are always deleted at once."""
+"""CLUSTER INFO fields about incremental deletion of a slot's keys. This server deletes them all at once."""
 
 
 @cluster.command(
@@ -114,7 +114,7 @@ def trimslots(call: Call, argv: list[bytes]) -> Reply:
     if 2 * integer(argv[2]) != len(argv) - 3:
         raise CommandError("ERR invalid number of ranges")
     slots = list(slots_in(parse_ranges(argv[3:])))
-    # The AOF can trim a slot that has come back later.
+    # Skip the ownership check for replayed commands: the AOF may trim a slot that this node later regained.
     if not call.session.obeys and (owned := next(filter(migrations.owns, slots), None)) is not None:
         raise CommandError(f"ERR the slot {owned} is served by this node")
     migrations.data_dropped(slots)

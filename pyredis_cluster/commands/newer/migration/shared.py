@@ -1,4 +1,4 @@
-"""What atomic slot migration changes in both products: hidden keys, and refusals of CLUSTER SETSLOT."""
+"""Effects of atomic slot migration in Redis and Valkey: keys are hidden, and CLUSTER SETSLOT is refused."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ cluster = Additions("cluster")
 
 
 def migrations_of(call: Call) -> SlotMigrations:
-    """The migrations of this node. Raises CommandError if this server is no cluster node."""
+    """The migrations of this node. Raises CommandError if this server is not a cluster node."""
     cluster_node(call)
     assert call.server.slot_migrations is not None
     return call.server.slot_migrations
 
 
 def figure(server: ServerState, name: str) -> int:
-    """One of `SlotMigrations.figures`; 0 outside a cluster."""
+    """The slot migration statistic `name` for INFO, such as `tasks`; 0 outside a cluster."""
     return server.slot_migrations.figures()[name] if server.slot_migrations is not None else 0
 
 
@@ -44,7 +44,7 @@ def _setslot(older: Handler, call: Call, argv: list[bytes]) -> Reply:
 
 
 def _hiding(correct: Callable[[HiddenSlots, Reply], Reply]) -> Wrap:
-    """Make a wrapper for handlers that passes their replies through `correct` while slots are hidden."""
+    """Make a handler wrapper that filters replies through `correct` while a migration hides some slots."""
 
     def run(older: Handler, call: Call, argv: list[bytes]) -> Reply:
         reply, hidden = older(call, argv), call.keyspace.hidden
@@ -73,7 +73,7 @@ def _countkeysinslot(older: Handler, call: Call, argv: list[bytes]) -> Reply:
 
 
 def _randomkey(older: Handler, call: Call, argv: list[bytes]) -> Reply:
-    """Pick again from a slot that is not hidden, if `older` has picked a hidden key."""
+    """RANDOMKEY that picks again if the handler `older` returns a key hidden by a slot migration."""
     key, hidden, db = older(call, argv), call.keyspace.hidden, call.db
     if hidden is None or key is None or not hidden.hides(key):
         return key
@@ -92,6 +92,6 @@ cluster.since(_BOTH, "KEYS", wrap=_hiding(_visible_keys))
 cluster.since(_BOTH, "SCAN", wrap=_hiding(_visible_page))
 cluster.since(_BOTH, "DBSIZE", wrap=around(_dbsize))
 cluster.since(_BOTH, "RANDOMKEY", wrap=around(_randomkey))
-# Valkey shows the keys of a hidden slot to a client that asks for this very slot.
+# Redis only: in Valkey, these two commands still see the keys of a slot that a migration hides.
 cluster.since(REDIS, "CLUSTER GETKEYSINSLOT", wrap=_hiding(_visible_keys))
 cluster.since(REDIS, "CLUSTER COUNTKEYSINSLOT", wrap=around(_countkeysinslot))

@@ -1,1 +1,1 @@
-"""What newer versions have added to streams."""
+"""Stream commands and options added after Redis 7.2."""

@@ -37,7 +37,7 @@ def read_and_claim(call: Call, argv: list[bytes], rules: ReadRules, options: Rea
 
 
 def _delays_ms(call: Call, options: ReadOptions) -> Iterator[int]:
-    """The times from now at which entries become idle: one that is delivered next, and the pending ones."""
+    """Yield the milliseconds until each pending entry, or one delivered now, reaches CLAIM's idle time."""
     assert options.min_idle_ms is not None
     yield max(options.min_idle_ms, _LEAST_WAIT_MS)
     idle_since_ms = call.now_ms - options.min_idle_ms

@@ -1,4 +1,4 @@
-"""XDELEX and XACKDEL, which delete entries with regard to the consumer groups."""
+"""XDELEX and XACKDEL, which delete stream entries and handle the consumer groups' references to them."""
 
 from __future__ import annotations
 
@@ -55,7 +55,8 @@ def _delete(call: Call, stream: Stream, entry_id: StreamId, policy: Policy) -> i
     if policy is Policy.ACKED and is_referenced(stream, entry_id):
         return _REFERENCED
     if policy is Policy.DELREF and drop_references(stream, entry_id):
-        # Replicas must drop the references even if the entry itself is gone. Redis does not tell them.
+        # Replicas must drop the references even if the entry itself is gone. Redis does not propagate this
+        # case.
         call.propagate_as_is()
     return _DELETED if stream.delete(entry_id) else _MISSING
 

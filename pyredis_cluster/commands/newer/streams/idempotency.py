@@ -58,10 +58,10 @@ class _AddOptions(PolicyOptions):
 
 
 def _message_id(item: list[bytes]) -> bytes:
-    """The id that IDMPAUTO derives from fields and values. The order of the fields does not count.
+    """The id that IDMPAUTO derives from an entry's fields and values, regardless of the field order.
 
-    It is saved with the stream, so it has to equal that of Redis, whose DUMP payloads show it: each half of
-    the sum of the hashes is mixed with the other half of their XOR.
+    The id is saved with the stream, so it must match the one in Redis's DUMP payloads. The hashes of the
+    field-value pairs are both summed and XORed; each half of the sum is mixed with the other half of the XOR.
     """
     low = high = mixed = 0
     for field, value in zip(item[::2], item[1::2], strict=True):

@@ -12,7 +12,7 @@ POLICY_SYNTAX: Final = "condition=[KEEPREF | DELREF | ACKED]"
 
 
 class Policy(Enum):
-    """One of the three options, with its name in lower case."""
+    """The option KEEPREF, DELREF or ACKED. Each value is the option's name in lower case."""
 
     KEEPREF = b"keepref"
     """The entry stays pending."""
@@ -31,5 +31,5 @@ def is_referenced(stream: Stream, entry_id: StreamId) -> bool:
 
 
 def drop_references(stream: Stream, entry_id: StreamId) -> int:
-    """Remove an entry from the pending entries of all groups. Returns in how many it was. O(groups)."""
+    """Remove an entry from every group's pending list. Returns how many groups had it. O(groups)."""
     return sum(group.forget(entry_id) for group in stream.groups.values())

@@ -28,13 +28,13 @@ _HISTORY = "Added the `KEEPREF`, `DELREF` and `ACKED` options."
 
 
 class PolicyOptions(TrimOptions):
-    """The options for trimming, with a policy. With DELREF or ACKED, `~` only limits the work."""
+    """Trimming options plus KEEPREF, DELREF or ACKED. With DELREF or ACKED, `~` only limits the work."""
 
     _policy: Policy | None = None
     _is_single = False
-    """Whether entries were removed one by one."""
+    """Whether trimming removed entries one by one, as it does for DELREF and ACKED."""
     _stopped_at: StreamId | None = None
-    """The id before which LIMIT has ended that."""
+    """The id at which LIMIT stopped the entry-by-entry trimming; None if the limit was not reached."""
 
     def take(self, argv: list[bytes], at: int) -> int:
         """Read the option at index `at`. Returns the index after it, or `at` if there is no option."""
@@ -47,7 +47,8 @@ class PolicyOptions(TrimOptions):
     def make_exact(self, argv: list[bytes], stream: Stream) -> None:
         """Change the XADD or XTRIM in `argv`, so that replicas remove exactly the entries removed here."""
         at = self.threshold_at
-        # Redis always sends the length or the first id. With a policy, its replicas then remove too little.
+        # Redis always propagates the remaining length or the first id as the threshold. With DELREF or ACKED,
+        # its replicas then remove too few entries.
         if self._stopped_at is not None:
             argv[at - 2 : at + 1] = b"MINID", b"=", id_text(self._stopped_at)
         elif self._is_single:
@@ -69,7 +70,8 @@ class PolicyOptions(TrimOptions):
             if limit and removed + node.live_count > limit:
                 self._stopped_at = node.master_id if self.min_id is None else min(node.master_id, self.min_id)
                 break
-            # Like Redis, end in the node that has the threshold, even if ACKED keeps entries before it.
+            # As in Redis, stop at the stream node containing the threshold, even if ACKED kept earlier
+            # entries.
             is_last = not self._is_surplus(node.id_at(len(node) - 1), stream.length - node.live_count)
             places = self._release(stream, node)
             stream.trim_in(node, places, keeps_node=is_last)
@@ -79,7 +81,7 @@ class PolicyOptions(TrimOptions):
         return removed
 
     def _release(self, stream: Stream, node: StreamNode) -> list[int]:
-        """The places of the entries to remove from `node`. With DELREF, these are no longer pending."""
+        """The indexes of the entries to trim from `node`. DELREF also drops them from all pending lists."""
         places: list[int] = []
         for place in node.live_places(0, len(node)):
             entry_id = node.id_at(place)
@@ -101,7 +103,7 @@ class PolicyOptions(TrimOptions):
 
 
 class _FirstPolicyOptions(PolicyOptions):
-    """Redis 8.2.3 and 8.4.0 remove nothing if `~` comes with DELREF or ACKED."""
+    """Trimming options of Redis 8.2.3 and 8.4.0, which remove nothing for `~` with DELREF or ACKED."""
 
     def _remove_singly(self, stream: Stream, limit: int) -> int:
         return 0 if self.is_approximate else super()._remove_singly(stream, limit)

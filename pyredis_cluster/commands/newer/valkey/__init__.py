@@ -1,1 +1,1 @@
-"""What Valkey has added to the commands about the server, its clients, users and scripts."""
+"""Valkey's additions to the server, client, ACL and scripting commands."""

@@ -25,7 +25,8 @@ def chosen_clients(
 ) -> list[Session]:
     """The clients that match all filters in `words`. Raises CommandError for a wrong name or value.
 
-    Ids add up. Of any other filter that is given more than once, only the last one counts.
+    Repeated ID filters are merged. For any other filter that is given more than once, only the last one
+    counts.
     """
     filters = {b"SKIPME": _skip_me(call, b"SKIPME", b"yes")} if skips_me else {}
     ids: dict[bytes, set[int]] = {}
@@ -49,7 +50,7 @@ def chosen_clients(
 
 
 def _take_ids(rest: list[bytes]) -> set[int]:
-    """Remove all numbers from the end of `rest`, and return them."""
+    """Pop and return the client ids at the end of `rest`, the reversed list of unparsed arguments."""
     ids = set()
     while rest and (number := integer_or_none(rest[-1])) is not None:
         if number < 1:
@@ -64,7 +65,7 @@ def _has_id_in(ids: set[int]) -> ClientFilter:
 
 
 def former_type(name: bytes) -> bytes:
-    """The name that Redis has for a type of client."""
+    """Translate Valkey's client type `primary` to Redis's `master`. Other names are returned unchanged."""
     return b"master" if name.lower() == b"primary" else name
 
 

@@ -60,7 +60,7 @@ connection.since("valkey-8.0.0", "READWRITE")(readwrite_anywhere)
 def client_import_source(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT IMPORT-SOURCE <ON | OFF>
 
-    `OK`. Raises SYNTAX_ERROR, and for any word but OFF an error unless `import-mode` is set.
+    `OK`. Unless `import-mode` is set, only OFF is accepted. Otherwise an unknown word raises SYNTAX_ERROR.
     """
     mode = argv[2].upper()
     if mode != b"OFF" and not call.server.config.flag("import-mode"):

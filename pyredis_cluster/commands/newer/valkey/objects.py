@@ -1,4 +1,4 @@
-"""What OBJECT and DEBUG OBJECT show of values. Since 8.1, Valkey stores key and value in one object."""
+"""Valkey's changes to OBJECT and DEBUG OBJECT. Since 8.1, it stores a key and its value in one object."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _SLOW_FIELDS = re.compile(rb" (serializedlength|ql_uncompressed_size):\d+")
 _EXPIRY_BYTES = 8
 _SHORT_KEY_BYTES = 31
 _ROOM = {"valkey-8.1.0": (41, 41), "valkey-9.0.0": (41, 39), "valkey-9.1.0": (113, 111)}
-"""The bytes that an object has for key, value and expiry time: with a short key, and with a longer one."""
+"""The `embstr` size limit for key, value and expiry time together, by version: (short key, longer key)."""
 
 
 def _encoding(room: tuple[int, int], call: Call, argv: list[bytes]) -> Reply:
-    """OBJECT ENCODING: a string is `embstr` if it fits in its object."""
+    """OBJECT ENCODING: a string is `embstr` if its key, value and expiry time fit the size limit `room`."""
     key, name = argv[2], object_encoding(call, argv)
     value = call.db.values.get(key)
     if name in (None, b"int") or not isinstance(value, String) or isinstance(value.data, bytearray):

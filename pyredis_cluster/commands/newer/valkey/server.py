@@ -41,7 +41,8 @@ def bgsave_or_cancel(call: Call, argv: list[bytes]) -> Reply:
 def latency_latest(call: Call, argv: list[bytes]) -> Reply:
     """LATENCY LATEST
 
-    For each event: name, Unix time and milliseconds of the latest spike; maximum, sum and number of all.
+    For each event: name, Unix time and milliseconds of the latest spike; then the maximum, sum and count of
+    all its spikes.
     """
     return [
         [event, *series.samples[-1], series.max_ms, series.total_ms, series.count]

@@ -15,7 +15,7 @@ numbers = Additions("sorted-set")
 _SINCE = "valkey-9.1.0"
 
 _Places = Callable[[list[bytes]], range]
-"""Returns the indexes of the words of a request that are numbers or options, but no keys or members."""
+"""Returns the indexes of the words of a request that are numbers or options, not keys or members."""
 
 
 def _strict(places_of: _Places) -> Wrap:

@@ -1,4 +1,4 @@
-"""Parses the vectors in VADD and VSIM, and fits them to a set."""
+"""Parses the vectors in VADD and VSIM, and converts them to the dimension of a vector set."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def parse_vector(words: list[bytes]) -> tuple[Sequence[float], list[bytes]]:
 
 
 def projected(values: Sequence[float], projection: Projection) -> Sequence[float]:
-    """Reduce a vector. Raises CommandError if the projection is for another dimension."""
+    """Reduce a vector's dimension with `projection`. Raises CommandError for a wrong input dimension."""
     if len(values) != projection.input_dimension:
         raise CommandError(
             f"ERR Input dimension mismatch for projection - got {len(values)}"
@@ -42,5 +42,5 @@ def projected(values: Sequence[float], projection: Projection) -> Sequence[float
 
 
 def dimension_mismatch(given: int, dimension: int) -> CommandError:
-    """The error for a vector that does not fit a set."""
+    """The error for a vector whose dimension (`given`) differs from the vector set's `dimension`."""
     return CommandError(f"ERR Vector dimension mismatch - got {given} but set has {dimension}")

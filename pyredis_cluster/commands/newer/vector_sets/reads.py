@@ -168,8 +168,8 @@ def vlinks(call: Call, argv: list[bytes]) -> Reply:
 def vrandmember(call: Call, argv: list[bytes]) -> Reply:
     """VRANDMEMBER key [count]
 
-    One name, or null. With `count`, an array of up to so many different names; if it is negative, of exactly
-    so many, which may repeat.
+    One name, or null. With `count`, an array of up to `count` different names; if it is negative, of exactly
+    -count names, which may repeat.
     """
     if len(argv) > 3:
         raise wrong_arity("VRANDMEMBER")

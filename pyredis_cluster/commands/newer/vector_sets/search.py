@@ -56,8 +56,9 @@ def vsim(call: Call, argv: list[bytes]) -> Reply:
     """VSIM key <ELE element | FP32 blob | VALUES count value ...> [WITHSCORES] [WITHATTRIBS] [COUNT count]
     [EPSILON delta] [EF effort] [FILTER expression] [FILTER-EF effort] [TRUTH] [NOTHREAD]
 
-    The names, the most similar first; with WITHSCORES or WITHATTRIBS a map from them to these. Every search
-    is as with TRUTH and NOTHREAD, so EF and FILTER-EF have no effect.
+    The names, the most similar first; with WITHSCORES or WITHATTRIBS a map from each name to its score or
+    attributes. Every search is exact (TRUTH) and runs in the main thread (NOTHREAD), so EF and FILTER-EF have
+    no effect.
     """
     value = call.db.read(argv[1], VectorSet)
     if value is None:
@@ -107,7 +108,7 @@ def _parse_options(words: list[bytes], version: Version) -> _Options:
         elif option == b"COUNT":
             options.count = integer_between(argument, 1, INT64_MAX, _BAD_COUNT)
         elif option == b"EPSILON":
-            # Redis 8.0 limits the distance, and later versions the loss of similarity.
+            # In Redis 8.0, EPSILON is the maximum distance; later it is the maximum of 1 - similarity.
             options.max_distance = _epsilon(argument) * (1 if is_basic else MAX_DISTANCE)
         elif option == b"FILTER":
             options.accepts = _filter(argument, is_basic=is_basic).accepts

@@ -30,7 +30,7 @@ from pyredis_cluster.protocol.reply import FALSE, TRUE, Reply
 
 _QUANTIZATIONS: Final[dict[bytes, type[Quantization]]] = {b"NOQUANT": Float32, b"Q8": Int8, b"BIN": Binary}
 _MAX_PROJECTION_CELLS: Final = 1 << 24
-"""A limit of ours, so that a short request cannot take all memory."""
+"""The maximum size of a REDUCE matrix on this server, so that a short request cannot exhaust the memory."""
 _NO_EVENT: Final = 0
 
 _BAD_OPTION = CommandError("ERR invalid option after element")

@@ -11,7 +11,7 @@ from pyredis_cluster.config.tables.newer import Declarations, changed
 
 
 class _OnlyFromStart(YesNo):
-    """A switch for the tracking of memory, which CONFIG SET can only turn off."""
+    """A yes/no value for memory tracking: it can be enabled only at startup, but disabled by CONFIG SET."""
 
     def parse(self, words: Sequence[bytes], current: bool) -> bool:
         value = super().parse(words, current)
@@ -24,7 +24,7 @@ class _OnlyFromStart(YesNo):
 
 
 class _CertificateField(Choice):
-    """A choice whose words keep their capitals."""
+    """The name of a TLS certificate field: matched case-insensitively, stored in its declared spelling."""
 
     def parse(self, words: Sequence[bytes], current: str) -> str:
         spellings = {word.lower().encode(): word for word in self.words}
