@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hashlib import sha1
+from functools import cache
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands import info_memory, info_statistics
@@ -15,7 +15,6 @@ from pyredis_cluster.version import REDIS_VERSION, __version__
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
 
-_BUILD_ID = sha1(f"{REDIS_VERSION} {__version__}".encode(), usedforsecurity=False).hexdigest()[:16]
 _DAY_S = 86400
 _NO_APPEND_ONLY_FILE = (
     ("aof_enabled", 0),
@@ -40,7 +39,7 @@ def server_(server: ServerState, facts: Facts) -> Fields:
     yield "redis_version", config.release
     yield "redis_git_sha1", "00000000"
     yield "redis_git_dirty", 0
-    yield "redis_build_id", _BUILD_ID
+    yield "redis_build_id", _build_id()
     yield "redis_mode", config.mode
     yield "os", facts.get("os", "")
     yield "arch_bits", facts.get("arch_bits", 64)
@@ -184,3 +183,10 @@ SECTIONS: dict[str, Section] = {
     "Debug": info_statistics.debug,
 }
 """The function for each section, in the order of INFO."""
+
+
+@cache
+def _build_id() -> str:
+    from hashlib import sha1
+
+    return sha1(f"{REDIS_VERSION} {__version__}".encode(), usedforsecurity=False).hexdigest()[:16]

@@ -87,12 +87,12 @@ class LinkHistory:
         self.current_attempts += 1
 
     def came_up(self, now_s: int) -> None:
-        """Note that the stream has begun."""
+        """Record that the link to the primary has come up."""
         self._earlier_down_s = self.total_down_s(now_s)
         self._down_since_s, self.up_since_s = 0, now_s
 
     def went_down(self, now_s: int) -> None:
-        """Note that the stream has ended."""
+        """Record that the link to the primary has gone down."""
         self._down_since_s, self.current_attempts = now_s, 0
 
     def total_down_s(self, now_s: int) -> int:

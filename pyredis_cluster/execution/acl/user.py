@@ -5,10 +5,8 @@ Source: ACLSetUser and ACLDescribeUser of Redis 7.2.
 
 from __future__ import annotations
 
-import hmac
 import re
 from collections.abc import Iterable, Sequence
-from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.acl.catalog import ALL
@@ -101,6 +99,8 @@ class User:
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user can log in with this password."""
+        import hmac
+
         if not self.is_enabled:
             return False
         given = _hashed(password)
@@ -273,6 +273,8 @@ def _details(selector: Selector, catalog: Catalog) -> dict[bytes, Reply]:
 
 
 def _hashed(password: bytes) -> bytes:
+    from hashlib import sha256
+
     return sha256(password).hexdigest().encode()
 
 

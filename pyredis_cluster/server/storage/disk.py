@@ -7,7 +7,7 @@ import contextlib
 import mmap
 import os
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent import futures
 
 from pyredis_cluster.server.storage.files import force_to_disk, replace_file, sync_directory
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
@@ -22,12 +22,12 @@ class SystemDisk(Disk):
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
-        self._threads: ThreadPoolExecutor | None = None
+        self._threads: futures.ThreadPoolExecutor | None = None
 
     def _run(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
         """Run `work` in a thread, then call `done` in the event loop with the OSError, or None."""
         if self._threads is None:
-            self._threads = ThreadPoolExecutor(_SYNC_THREADS, "disk")
+            self._threads = futures.ThreadPoolExecutor(_SYNC_THREADS, "disk")
 
         def run() -> None:
             error: OSError | None = None
