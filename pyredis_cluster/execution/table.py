@@ -53,7 +53,7 @@ class Entry:
         self.key_mode = _key_mode(command)
         self.is_asking = self.key_mode == ONE_KEY and ASKING in command.flags
         self.key_slice = _key_slice(command) if self.key_mode == OTHER_KEYS else _KEY_SLICES[self.key_mode]
-        # `Session.execute` reads the clock only once for consecutive calls of a brief command.
+        # `Session.execute` reads the clock only once for consecutive calls of a FAST or O(1) command.
         self.is_brief = FAST in command.flags or command.docs.complexity == "O(1)"
         self.subcommands = {name: Entry(sub) for name, sub in command.subcommands.items()}
         self.calls = 0

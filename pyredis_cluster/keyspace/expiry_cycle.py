@@ -1,8 +1,8 @@
 """Deletes expired keys, and expired fields of hashes, that no client accesses.
 
 `Database.deadlines` is a heap, so each cycle finds exactly the expired keys, however many others there are. A
-cycle has a time limit; the next one continues. With `Keyspace.chores`, clients are served after each
-millisecond of a cycle.
+cycle has a time limit; the next one continues. If the keyspace has a scheduler for background work
+(`Keyspace.chores`), a cycle runs in steps of one millisecond, and clients are served between them.
 """
 
 from __future__ import annotations

@@ -72,7 +72,7 @@ def separate(bits: int) -> tuple[int, int]:
 
 
 def separate_all(scores: list[float]) -> tuple[Sequence[int], Sequence[int]]:
-    """The latitude and longitude numbers of many scores of points, all separated at once.
+    """Decode many geohash scores at once. Returns their grid rows (latitude) and columns (longitude).
 
     All scores are put into one large integer, 64 bits for each, so that one operation changes all of them.
     The integer has each score twice: one copy keeps only the bits of the latitude, the other only those of

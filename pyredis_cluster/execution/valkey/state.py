@@ -35,8 +35,8 @@ class ValkeyState:
     def _configure_logs(self) -> None:
         self.large_requests.configure()
         self.large_replies.configure()
-        # `Session.execute` only reports replies above OUTPUT_PAUSE_BYTES. With a lower threshold, all
-        # requests must take the slow path, which measures each reply.
+        # `Session.execute` only reports replies above OUTPUT_PAUSE_BYTES to the log of large replies. If
+        # `commandlog-reply-larger-than` is lower, all requests take the slow path, which measures each reply.
         self._server.set_gate(GATE_SIZED, self.large_replies.threshold < OUTPUT_PAUSE_BYTES + _HEADER_BYTES)
 
     def _follow_import_mode(self) -> None:

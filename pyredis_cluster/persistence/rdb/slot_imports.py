@@ -21,7 +21,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 
 class SlotImport(NamedTuple):
-    """An import that was running when the data was written."""
+    """A migration of slots to this shard that was unfinished when the snapshot was written."""
 
     name: bytes
     ranges: Ranges

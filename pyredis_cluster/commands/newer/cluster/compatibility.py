@@ -61,7 +61,11 @@ def sample_commands(server: ServerState) -> None:
 
 
 def _add_slot_of_script(session: ScriptSession, slots: set[int]) -> None:
-    """Add to `slots` the slot of the script's first key, if a cluster would restrict the script to it."""
+    """Add the slot of the running script to `slots`, which holds the slots of a command that it calls.
+
+    The script's slot is that of its first declared key, or else a slot of its first command with keys.
+    Does nothing if a cluster would allow the script to use several slots.
+    """
     run = session.run
     if run is not None and not run.code.allows_cross_slot:
         if run.slot < 0:
