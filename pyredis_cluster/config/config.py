@@ -122,9 +122,9 @@ class Config:
 
     # Methods that read values
     def has(self, name: str) -> bool:
-        """Whether the directive has a value.
+        """Whether the directive `name` exists in this configuration, set or not.
 
-        Directives added after 7.2 have none in versions without them.
+        A directive added after Redis 7.2 exists only if the emulated version supports it.
         """
         return name in self.directives
 

@@ -56,9 +56,10 @@ class Walk:
             self._drop_outdated()
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
-        """The next cursor, and at most `count` elements with numbers below `cursor` (0: any).
+        """One step of SCAN: the next cursor (0 at the end), and at most `count` elements. O(count + log n).
 
-        O(count + log n).
+        Elements are numbered in the order in which they were added. Cursor 0 starts with the newest elements;
+        any other cursor continues with the elements whose numbers are below it.
         """
         numbers, end = self._numbers, len(self.elements)
         if cursor - self._offset >= len(numbers):

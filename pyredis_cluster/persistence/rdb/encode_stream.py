@@ -2,8 +2,11 @@
 
 Form 1 (type 15, before Redis 7.0) lacks the greatest deleted id, the number of entries ever added, and the
 number that each group has read. Form 2 (type 19, before 7.2) has these, but not when consumers last got an
-entry. Readers fill in missing values by fixed rules. A stream is written in the oldest form for which these
-rules restore it exactly. Only a server that emulates Redis 8.6 has producers, which need form 4.
+entry. Form 3 (type 21) adds that time. Form 4 (type 26) adds the idempotent producers of XADD, which only a
+server that emulates Redis 8.6 has.
+
+A server that loads an older form fills in the missing values by fixed rules. A stream is written in the
+oldest form for which these rules restore it exactly.
 
 Source: rdbSaveObject and streamAppendItem of Redis 7.2.
 """

@@ -61,7 +61,10 @@ class ClusterMaintenance:
             self._notifier.send(b"SMIGRATING", lambda session: details)
 
     def end_move(self, slots: int) -> None:
-        """Send SMIGRATED for each unfinished move that includes any of the slots."""
+        """Notify clients that slot migrations have ended. `slots` is a bitmap.
+
+        Sends one SMIGRATED for each SMIGRATING notification that named any of `slots` and has none yet.
+        """
         for move in [move for move in self._open_moves if move & slots]:
             self._open_moves.remove(move)
             self._announce_owners(move)

@@ -28,7 +28,8 @@ class SentinelFile:
         config = self._state.config
         content = rewritten(self._content(), config, self._state.users.config_lines(), sentinel=lines)
         self._disk.replace_content(self._path, content)
-        # `replace_content` ignores a failed sync of the directory, but votes must survive a power failure.
+        # Sync the directory again, because `replace_content` ignores errors of that sync. The file records
+        # the epochs in which this sentinel voted, which must survive a power failure.
         self._disk.sync_directory(os.path.dirname(self._path) or ".")
 
     def _content(self) -> bytes:
