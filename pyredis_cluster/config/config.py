@@ -250,8 +250,10 @@ class Config:
 
     def belongs_in_file(self, name: str) -> bool:
         """Whether a configuration file that is written for this server may have the directive."""
-        is_overruled = name == "redis-version" and is_valkey(self.version)
-        return not is_overruled and not self.directives[name].is_retired
+        is_overruled = name == ("redis-version" if is_valkey(self.version) else "valkey-version")
+        directive = self.directives[name]
+        is_known = directive.is_known(name, max(self.version, DEFAULT))
+        return is_known and not is_overruled and not directive.is_retired
 
     @property
     def release(self) -> str:
