@@ -26,6 +26,9 @@ _SOCKETS_PER_ROUND = 16
 """How many sockets are read before the replies to them are sent. Sending replies together wakes the client
 process only once. With a higher limit, the client process would wait too long for its first reply."""
 
+_FEW_SOCKETS = 3
+"""So few ready sockets may be those of one client that relies on the order of its requests across them."""
+
 _EPOLLIN = 1
 _EPOLLOUT = 4
 """The values of `select.EPOLLIN` and `EPOLLOUT`, which Python defines only on platforms with epoll."""
@@ -106,7 +109,6 @@ class Poller:
         """
         poll = self._epoll.poll
         find = self._transports.get
-        fd = -1
         end_s = monotonic() + _DISPATCH_S
         for _ in range(_ROUNDS_PER_DISPATCH):
             ready = poll(0)
@@ -114,10 +116,6 @@ class Poller:
                 return
             self.rounds += 1
             count = len(ready)
-            if count > 1 and ready[0][0] == fd:
-                # epoll lists the socket that was served last before all others. Serve it after them: if one
-                # thread of a client uses several connections, the data on this one was sent last.
-                ready.append(ready.pop(0))
             for start in range(0, count, _SOCKETS_PER_ROUND):
                 unsent: list[tuple[EpollTransport, Data]] = []
                 self.unsent = unsent
@@ -136,6 +134,10 @@ class Poller:
                 self.unsent = None
                 if self.due:
                     self._call_due()
+                if count <= _FEW_SOCKETS:
+                    # epoll keeps the served sockets first in its list until the next poll. Poll before the
+                    # replies are sent, so that the requests after them are listed in the order of arrival.
+                    poll(0)
                 for transport, data in unsent:
                     transport.write(data)
             if monotonic() > end_s:

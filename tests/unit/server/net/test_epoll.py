@@ -27,22 +27,28 @@ class Receiver(asyncio.Protocol):
         self._received(data)
 
 
-async def test_data_is_received_in_the_order_in_which_it_was_sent() -> None:
+@pytest.mark.parametrize("order", [1, -1])
+async def test_data_is_received_in_the_order_in_which_it_was_sent(order: int) -> None:
     """A thread may use two connections in turn, like a test that sends requests and observes the server."""
     poller = Poller(asyncio.get_running_loop())
     first, first_end = socket.socketpair()
     second, second_end = socket.socketpair()
     received: list[bytes] = []
 
+    class QuickPeer(socket.socket):
+        def send(self, data: bytes) -> int:
+            # The peer reacts to the reply before the server looks for ready sockets again.
+            for each, request in zip((first, second)[::order], (b"2", b"3"), strict=True):
+                each.send(request)
+            return len(data)
+
     def receive(data: bytes) -> None:
         received.append(data)
         if data == b"1":
-            # The peer sends these before the server looks for ready sockets again.
-            second.send(b"2")
-            first.send(b"3")
+            transport.write(b"reply")
 
-    for end in (first_end, second_end):
-        EpollTransport(poller, end, Receiver(receive))
+    transport = EpollTransport(poller, QuickPeer(fileno=first_end.detach()), Receiver(receive))
+    EpollTransport(poller, second_end, Receiver(receive))
     first.send(b"1")
     await until(lambda: len(received) == 3)
     assert received == [b"1", b"2", b"3"]
