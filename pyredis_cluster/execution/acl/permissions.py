@@ -154,8 +154,12 @@ def _check_by_prefix(selector: Selector, access: int, entry: Entry) -> Check | N
     if not prefixes:
         return None
     if entry.key_mode == ONE_KEY:
-        # `*` allows every key but the empty one. So return the key itself: only the empty one is false.
-        return itemgetter(1) if b"" in prefixes else lambda argv: argv[1].startswith(prefixes)
+        if b"" in prefixes:
+            # `*` allows every key but the empty one. So return the key itself: only the empty one is false.
+            return itemgetter(1)
+        # All keys from `low` to `high` have the first prefix. Comparing is faster than `startswith`.
+        low, high = prefixes[0], prefixes[0] + b"\xff"
+        return lambda argv: low <= argv[1] < high or argv[1].startswith(prefixes)
     keys_of = itemgetter(entry.key_slice)
     return lambda argv: all(key and key.startswith(prefixes) for key in keys_of(argv))
 
