@@ -210,13 +210,14 @@ class EpollTransport(asyncio.Transport):
         """
         if self._is_lost or not data:
             return
+        if self._poller.unsent is not None and not self._buffer:
+            if len(data) <= _HIGH_WATER_BYTES:
+                self._poller.unsent.append((self, data))
+                return
+            # Send large data now: if the socket does not accept it, the protocol must pause immediately.
+            # The collected data goes first, and part of it may be left in the buffer.
+            self._poller.send_unsent()
         if not self._buffer:
-            if self._poller.unsent is not None:
-                if len(data) <= _HIGH_WATER_BYTES:
-                    self._poller.unsent.append((self, data))
-                    return
-                # Send large data now: if the socket does not accept it, the protocol must pause immediately.
-                self._poller.send_unsent()
             try:
                 sent = self._send(data)
             except (BlockingIOError, InterruptedError):

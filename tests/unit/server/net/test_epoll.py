@@ -55,3 +55,27 @@ async def test_data_is_received_in_the_order_in_which_it_was_sent(order: int) ->
     poller.close()
     first.close()
     second.close()
+
+
+async def test_large_data_does_not_overtake_the_rest_of_an_earlier_write() -> None:
+    poller = Poller(asyncio.get_running_loop())
+    other, end = socket.socketpair()
+    large = bytes(100_000)
+    sent = bytearray()
+
+    class FullAtFirst(socket.socket):
+        def send(self, data: bytes) -> int:
+            count = len(data) if sent else 2
+            sent.extend(data[:count])
+            return count
+
+    def receive(data: bytes) -> None:
+        transport.write(b"small")
+        transport.write(large)
+
+    transport = EpollTransport(poller, FullAtFirst(fileno=end.detach()), Receiver(receive))
+    other.send(b"1")
+    await until(lambda: len(sent) == 5 + len(large))
+    poller.close()
+    other.close()
+    assert sent.startswith(b"small")
