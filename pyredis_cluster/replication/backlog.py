@@ -99,6 +99,11 @@ class Backlog:
             dropped = 0
         self._dropped = dropped
 
+    def keep_next(self) -> None:
+        """Keep all bytes that are appended from now on, even beyond `size`, until the next `keep_from`."""
+        if self._kept_from is None:
+            self._kept_from = self.end_offset + 1
+
     def keep_from(self, offset: int | None) -> None:
         """Keep byte number `offset` and all later ones, even beyond `size`.
 

@@ -107,7 +107,11 @@ class ReplicationStream:
 
     def feed(self, data: bytes) -> None:
         """Append `data` to the stream and the backlog, and send it to the replicas."""
-        self._state.replication.append(data)
+        replication = self._state.replication
+        if self._outputs and replication.backlog is not None:
+            # `data` may be larger than the backlog, and a replica may not be ready for it yet.
+            replication.backlog.keep_next()
+        replication.append(data)
         if self._outputs:
             self._unsent.append(data)
             if not self._is_sending_due:

@@ -96,3 +96,19 @@ async def test_everything_arrives_in_order_whatever_the_pace(
             await client.call("SET", "last", VALUE * 50)
             assert await read_whole(reader, VALUE + b"\r\n")
             assert backlog.length < 1_000_000, "nobody is behind any more"
+
+
+async def test_a_write_larger_than_the_backlog_waits_for_the_end_of_a_full_sync(tmp_path: Path) -> None:
+    options = {"repl_diskless_sync_delay": 0, "repl_backlog_size": "16kb", "repl_ping_replica_period": 3600}
+    async with (
+        serving(dir=tmp_path, **options) as server,
+        peer(server) as client,
+        replica(server) as (reader, writer),
+    ):
+        while not (header := (await reader.readline()).strip()):
+            pass
+        await read_whole(reader, header.removeprefix(b"$EOF:"))
+        request = ("SET", "large", VALUE * 200)
+        assert await client.call(*request) == b"+OK\r\n"
+        writer.write(encode(("REPLCONF", "ACK", 0)))
+        assert await read_whole(reader, encode(request)) == encode(("SELECT", 0)) + encode(request)
