@@ -112,7 +112,11 @@ def check_storing(query: Query, storing: str) -> None:
 
 
 def answer(call: Call, index: SortedSet | None, query: Query, event: bytes = b"georadiusstore") -> Reply:
-    """Run a query, and return the members. If it stores them, publish `event` and return their number."""
+    """Run the geospatial search `query` on `index` (None if the key is missing), and build the reply.
+
+    The reply lists the members found. If the query has a destination key, they are stored there with the
+    keyspace event `event`, and the reply is their number.
+    """
     if query.any and query.count is None:
         raise _ANY_WITHOUT_COUNT
     found = [] if index is None else query.find(index)

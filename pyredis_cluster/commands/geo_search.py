@@ -86,7 +86,10 @@ def _key_positions(argv: list[bytes]) -> list[int]:
 
 
 def store_keys(first: int, flags: KeyFlag = OW | UPDATE) -> tuple[KeyRange, KeyWord, KeyWord]:
-    """The keys of a GEORADIUS whose options begin at index `first`. `flags` are those of the destination."""
+    """The key specifications of GEORADIUS: the key to search, and the keys after STORE and STOREDIST.
+
+    `first` is the index of the request's first option. `flags` are the key flags of the destination.
+    """
     return (
         KeyRange(1, flags=RO | ACCESS),
         KeyWord(first, flags=flags, word="STORE"),

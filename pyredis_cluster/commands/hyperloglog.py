@@ -74,7 +74,10 @@ def pfadd(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _added(db: Database, key: bytes, value: String, changes: int) -> int:
-    """Record that PFADD has made this number of changes to the HyperLogLog at `key`. Returns its reply, 1."""
+    """Finish a PFADD that changed `value`: invalidate the cached estimate and publish the event `pfadd`.
+
+    `changes` is added to the number of unsaved changes. Returns 1, the reply of PFADD.
+    """
     hll.invalidate(value.editable())
     db.changed(key, NOTIFY_STRING, b"pfadd", changes)
     return 1

@@ -94,7 +94,11 @@ def wanted_names(argv: list[bytes]) -> set[str]:
 
 
 def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
-    """Yield the title, the field-producing function and the process facts for each requested INFO section."""
+    """Yield a tuple for each section that the INFO request `argv` asks for.
+
+    It holds the section's title, the function that produces its fields, and the information about the server
+    process (such as its id) to pass to that function.
+    """
     wanted = wanted_names(argv)
     facts = call.server.host.information()
     for title, describe in SECTIONS.items():

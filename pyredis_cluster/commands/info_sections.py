@@ -46,7 +46,7 @@ def server_(server: ServerState, facts: Facts) -> Fields:
     yield "monotonic_clock", facts.get("monotonic_clock", "POSIX clock_gettime")
     yield "multiplexing_api", facts.get("multiplexing_api", "")
     yield "atomicvar_api", "none"
-    # Redis shows this version if it was not built by a GNU compiler.
+    # Redis reports `gcc_version:0.0.0` if it was not built by a GNU compiler.
     yield "gcc_version", "0.0.0"
     yield "process_id", facts.get("process_id", 0)
     yield "process_supervised", facts.get("process_supervised", "no")

@@ -161,7 +161,10 @@ COMMANDS = _join(group.commands for group in GROUPS)
 
 @cache
 def commands_for(of: Version) -> Mapping[bytes, Command]:
-    """The declared commands from which `commands_as_of` makes the command table of Redis version `of`."""
+    """All commands of the default version, plus the additions and changes of version `of` if it is newer.
+
+    The differences of older versions are not applied here; `commands_as_of` does that.
+    """
     if of <= DEFAULT:
         return COMMANDS
     from pyredis_cluster.commands.newer import newer_commands

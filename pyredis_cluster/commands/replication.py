@@ -118,9 +118,10 @@ def replconf(call: Call, argv: list[bytes], newer: Mapping[bytes, Option] | None
 
 
 def _acknowledge(call: Call, words: list[bytes]) -> None:
-    """Store what a replica has received and has on disk. `words` are: offset [FACK offset-on-disk].
+    """Handle REPLCONF ACK: record the replication offsets that a replica has received and has on disk.
 
-    Invalid numbers are ignored, and so is a client that is not a replica.
+    `words` are `offset [FACK offset-on-disk]`. Does nothing if a number is invalid, or if the client is not a
+    replica.
     """
     aof_offset = None
     try:

@@ -119,7 +119,8 @@ def _evalsha(call: Call, argv: list[bytes], *, is_read_only: bool = False) -> Re
     count = key_count(argv)
     scripting = scripting_of(call.server)
     script = scripting.scripts.find(argv[1])
-    # Prepare the script's fast path for this number of keys only once. EVALSHA_RO never uses that path.
+    # The engine can cache a faster way to start this script for each value of `numkeys`. Ask for one only if
+    # it is not cached yet. EVALSHA_RO never uses that cache.
     prepares = not is_read_only and argv[2] not in script.starts
     return scripting.engine.execute(call, argv, script, count, is_read_only=is_read_only, prepares=prepares)
 

@@ -172,7 +172,7 @@ def xreadgroup(
             found.append((key, entries))
             keyspace.dirty += 1
     if keyspace.propagate is not None:
-        # Replicas don't get the XREADGROUP itself: other commands that make the same changes were sent above.
+        # Do not propagate XREADGROUP itself: its effects were already propagated as XCLAIM and XGROUP.
         call.propagate_nothing()
     if found:
         return _by_key(call, found)

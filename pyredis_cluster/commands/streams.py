@@ -85,7 +85,7 @@ def xadd(call: Call, argv: list[bytes], options_type: type[TrimOptions] = TrimOp
     else:
         entry_id = _next_id(call, stream)
     if keyspace.observer is None and keyspace.propagate is None:
-        # Fast path if there is nothing to notify or propagate: the same as below, with fewer calls.
+        # Fast path: with nothing to notify or propagate, append the entry directly to save calls.
         stream.append(entry_id, argv[3:], keyspace.limits)
         keyspace.dirty += 1
         return b"%d-%d" % entry_id

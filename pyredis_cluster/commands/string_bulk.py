@@ -41,7 +41,7 @@ def mget(call: Call, argv: list[bytes]) -> Reply:
     for key in words:
         value = values.get(key)
         if type(value) is String and is_plain and key not in expires:
-            # Do here what `Database.read` does for a key that exists. This saves a call.
+            # Count the keyspace hit and update the access time inline, to save a call of `Database.read`.
             hits += 1
             value.lru = lru_clock
             append(value.data)

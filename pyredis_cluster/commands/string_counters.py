@@ -38,7 +38,7 @@ def incr(call: Call, argv: list[bytes]) -> Reply:
     value = db.values.get(key)
     if type(value) is not String or key in db.expires or keyspace.observer is not None:
         return _add(call, key, 1)
-    # Fast path for short numbers without a sign: the same as `_add`, with fewer calls.
+    # Fast path: increment a positive number of up to 18 digits inline, since it cannot overflow.
     data = value.data
     if len(data) > 18 or not data.isdigit() or data[0] == _ZERO_DIGIT:
         return _add(call, key, 1)
@@ -113,7 +113,8 @@ def _add(call: Call, key: bytes, increment: int) -> int:
         return increment
     data = value.data
     if len(data) < 19 and data.isdigit() and data[0] != _ZERO_DIGIT:
-        # The usual case: few digits, so the result fits into 64 bits.
+        # The usual case: the stored value is a positive number of up to 18 digits, so it is a valid 64-bit
+        # integer and needs no strict parsing.
         number = int(data) + increment
     else:
         number = integer(bytes(data), NOT_AN_INTEGER) + increment

@@ -61,7 +61,7 @@ def get(call: Call, argv: list[bytes]) -> Reply:
     db = call.db
     keyspace = call.keyspace
     found = db.values.get(key)
-    # For the usual hit and miss, do what `db.read` does, without the cost of a call.
+    # Fast path: count a plain hit or miss and update the access time inline, to save a call of `db.read`.
     if type(found) is String:
         if (key not in db.expires or db.expires[key] >= keyspace.now_ms) and keyspace.touch_lfu is None:
             keyspace.hits += 1
@@ -75,7 +75,7 @@ def get(call: Call, argv: list[bytes]) -> Reply:
 
 
 def key_flags_of_set(argv: list[bytes]) -> KeyFlag:
-    """What a SET request does to its key: with GET, it also reads it."""
+    """The key flags of a SET request: it overwrites its key, and with the option GET also reads it."""
     if any(word.lower() == b"get" for word in argv[3:]):
         return RW | ACCESS | UPDATE
     return OW | UPDATE

@@ -117,7 +117,7 @@ class Config:
 
     @property
     def directives(self) -> Mapping[str, Directive]:
-        """The declarations of all directives that have a value here, by name."""
+        """The declarations of all directives that exist in this configuration, set or not, by name."""
         return directives_of(self.version)
 
     # Methods that read values
@@ -133,7 +133,10 @@ class Config:
         return self._typed(name, bool)
 
     def integer(self, name: str) -> int:
-        """The value of a directive that is a number, size or set of flags. For 5%, it is -5."""
+        """The value of a directive that is a number, size or set of flags.
+
+        A percentage is returned as a negative number: -5 for `maxmemory-clients 5%`.
+        """
         return self._typed(name, int)
 
     def text(self, name: str) -> str:

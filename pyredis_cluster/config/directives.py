@@ -47,7 +47,7 @@ NAMES: Mapping[str, Directive] = MappingProxyType(_by_names(DIRECTIVES.values())
 
 @cache
 def directives_of(of: Version) -> Mapping[str, Directive]:
-    """The directives for which a server of version `of` has values, by name."""
+    """All directives of the default version by name, plus the changes of version `of` if it is newer."""
     if of <= DEFAULT:
         return DIRECTIVES
     from pyredis_cluster.config.tables.newer import with_newer

@@ -250,7 +250,10 @@ class Choice(Kind[str]):
 
 
 class Choices(Kind[tuple[str, ...]]):
-    """Any number of the given words, stored in their declared order. `neutral` selects none of them."""
+    """A directive value that is a list of words from a fixed set, stored in their declared order.
+
+    `neutral` is the word, such as `default`, that stands for the empty list.
+    """
 
     multi = True
 

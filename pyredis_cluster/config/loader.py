@@ -299,7 +299,11 @@ class _Loader:
             raise BadValue("redis-version and valkey-version exclude each other: keep one of them")
 
     def _set_at_once(self, directive: Directive, words: list[bytes]) -> bool:
-        """Apply a line, or return False if it has to wait until the emulated version is certain."""
+        """Try to apply a configuration line now. Returns False if it must be applied after all others.
+
+        Lines whose validity depends on the emulated version must wait, since a later line may set the
+        version.
+        """
         if (
             directive.later_kind is not None
             or _name(words) not in names_of(DEFAULT)
@@ -333,7 +337,7 @@ class _Loader:
             if len(words) != 1:
                 raise BadValue("wrong number of arguments")
         elif len(words) == 1 and words[0]:
-            # This makes `--save "900 1"` the same as `--save 900 1`.
+            # Split a single argument into words, so that `--save "900 1"` means `--save 900 1`.
             words = _words(words[0])
         if directive.name == "bind" and any(word.startswith(b"#") for word in words):
             raise BadValue("# is not an address")

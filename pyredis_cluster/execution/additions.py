@@ -38,12 +38,15 @@ Around = Callable[[Handler, Call, list[bytes]], Reply]
 
 
 def around(run: Around) -> Wrap:
-    """Make a value for `wrap` that replaces a handler `older` by `run(older, call, argv)`."""
+    """Make a wrapper for command handlers: the wrapped handler calls `run(original_handler, call, argv)`."""
     return lambda older: partial(run, older)
 
 
 class Traits(TypedDict, total=False):
-    """What a release has changed about a command. Unless noted, a value replaces the declared one."""
+    """The properties of a command that a release can change, as keyword arguments of `Additions.since`.
+
+    Each value replaces the command's previous one, unless its own description says otherwise.
+    """
 
     wrap: Wrap
     """Derives the new handler from the previous one."""
@@ -70,7 +73,10 @@ _OF_DOCS = ("summary", "syntax", "complexity", "deprecated_since", "replaced_by"
 
 @dataclass(slots=True)
 class Change:
-    """How the releases in `release` have changed a command."""
+    """A change to a command: new properties (`traits`), and optionally a new handler.
+
+    `release` names the first versions that have the change, such as `7.4.0,valkey-8.0.0`.
+    """
 
     release: str
     traits: Traits
@@ -149,6 +155,9 @@ def with_additions(
 
 
 def _place(table: dict[bytes, Command], name: str) -> tuple[dict[bytes, Command], bytes]:
-    """The dictionary for the command or subcommand with this name, and its key there."""
+    """The dictionary in which the command `name` belongs, and its key in that dictionary.
+
+    For `get`, that is `table` and `get`; for `config|get`, the subcommands of CONFIG and `get`.
+    """
     parent, _, subname = name.lower().encode().partition(b"|")
     return (table[parent].subcommands, subname) if subname else (table, parent)

@@ -143,7 +143,7 @@ class Docs:
 
     @property
     def shown_history(self) -> list[tuple[str, str]]:
-        """The part of `history` up to the Redis version that is described."""
+        """The (release, text) history entries for COMMAND DOCS, without those newer than `self.version`."""
         return [
             (shown, text) for since, text in self.history if (shown := first_release(self.version, since))
         ]

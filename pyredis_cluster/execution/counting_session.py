@@ -22,7 +22,11 @@ class CountingSession(Session):
         Session.execute(self, requests)
 
     def execute_gated(self, argv: Request) -> None:
-        """Run one request with all checks. While it runs, `commands` excludes the requests after it."""
+        """Run one request on the slow path, which makes all checks, such as for ACL rules and `maxmemory`.
+
+        Pipelined requests were added to `tot-cmds` in advance, so the later ones are subtracted while it
+        runs.
+        """
         later = length_hint(self._waiting)
         self.commands -= later + 1
         Session.execute_gated(self, argv)

@@ -115,8 +115,8 @@ class Eviction:
         if ledger is not None:
             ledger.alarm_bytes = int(self._server.maxmemory * _NEAR) - STARTUP_BYTES - self._other_bytes
             if ledger.total > ledger.alarm_bytes:
-                # `ledger` only calls `_come_near` when the memory of keys grows. But the memory of clients
-                # may have grown, so call it here, too.
+                # Memory is already close to `maxmemory`, so start checking it before each request. The alarm
+                # fires only when keys grow, and would miss growth in the memory of clients.
                 self._come_near()
 
     def _come_near(self) -> None:

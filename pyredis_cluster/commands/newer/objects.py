@@ -31,5 +31,5 @@ objects.since("8.6.0", "OBJECT ENCODING")(partial(_encoding, expiry_bytes=0))
 
 @objects.since("8.2.0,valkey-8.1.0", "OBJECT REFCOUNT")
 def _refcount(call: Call, argv: list[bytes]) -> Reply:
-    """OBJECT REFCOUNT, where no integer is shared between keys."""
+    """OBJECT REFCOUNT for versions that share no integer objects: 1, or nil if the key does not exist."""
     return None if object_refcount(call, argv) is None else 1

@@ -24,7 +24,7 @@ _FLAGS = {b"novalues": b"HSCAN", b"noscores": b"ZSCAN"}
 
 
 def check_key_option(name: bytes, argument: bytes | None = None) -> None:
-    """Raise the error that Valkey's SCAN has for this option, if any."""
+    """Validate one SCAN option, such as COUNT, and its argument. Raises CommandError with Valkey's text."""
     flag = name.lower()
     if flag in _FLAGS:
         raise _misplaced(flag)
@@ -38,7 +38,10 @@ def _misplaced(flag: bytes) -> CommandError:
 
 
 def _places(name: bytes, argv: list[bytes], cursor_at: int) -> Iterator[int]:
-    """The indexes in `argv` at which `name` is an option, and not the argument of one."""
+    """Yield each index at which a scan request has the option `name`, after the cursor at `cursor_at`.
+
+    Values of options, such as the pattern after MATCH, are skipped even if they equal `name`.
+    """
     at = cursor_at + 1
     while at < len(argv):
         word = argv[at].lower()
@@ -79,7 +82,7 @@ def _refusing(handler: Handler, flag: bytes, cursor_at: int = 2) -> Handler:
             return handler(call, argv)
         except CommandError as error:
             if error is SYNTAX_ERROR and (at := next(_places(flag, argv, cursor_at), None)):
-                # An invalid option before the flag is reported first.
+                # Parse the options before `flag` first, so that an error in them takes precedence.
                 scan_options(argv[cursor_at + 1 : at], takes_type=cursor_at == 1)
                 raise _misplaced(flag) from None
             raise

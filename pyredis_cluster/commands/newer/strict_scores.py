@@ -25,7 +25,8 @@ def _strict(first: int, *, needs_option: bool = False) -> Wrap:
             if (is_hex_or_padded(low) or is_hex_or_padded(high)) and (
                 not needs_option or b"byscore" in map(bytes.lower, argv[first + 2 :])
             ):
-                # Let the handler refuse the range, so that errors in its options still come first.
+                # Replace the first bound by `nan` instead of raising an error here. The handler then refuses
+                # the range, but reports invalid options first.
                 argv = [*argv[:first], b"nan", *argv[first + 1 :]]
             return handler(call, argv)
 

@@ -157,7 +157,8 @@ def _check_by_prefix(selector: Selector, access: int, entry: Entry) -> Check | N
         if b"" in prefixes:
             # `*` allows every key but the empty one. So return the key itself: only the empty one is false.
             return itemgetter(1)
-        # All keys from `low` to `high` have the first prefix. Comparing is faster than `startswith`.
+        # Test the first allowed prefix with a range comparison, which is faster than `startswith`: every key
+        # between `prefix` and `prefix + b"\xff"` begins with that prefix.
         low, high = prefixes[0], prefixes[0] + b"\xff"
         return lambda argv: low <= argv[1] < high or argv[1].startswith(prefixes)
     keys_of = itemgetter(entry.key_slice)

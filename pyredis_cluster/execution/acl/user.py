@@ -245,7 +245,10 @@ class User:
         )
 
     def quick_check(self, entry: Entry) -> Check:
-        """Make the function in `checks` for a command. It returns a true value if a request is allowed."""
+        """Make a fast check of this user's permissions for requests of the command `entry`.
+
+        A true result means that the request is allowed. After a false one, the full ACL check must decide.
+        """
         return quick_check(self._catalog, self.selectors, entry)
 
 

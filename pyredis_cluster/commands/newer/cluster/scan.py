@@ -76,7 +76,8 @@ def clusterscan(call: Call, argv: list[bytes]) -> Reply:
     """
     node = newer_node(call)
     options = _parse_options(argv[2:])
-    # If SLOT and MATCH name different slots, the range is empty.
+    # SLOT, or a MATCH pattern whose keys all share a slot, limits the scan to that slot. If the two name
+    # different slots, no slot is scanned.
     named = [slot for slot in (options.slot, options.pattern_slot) if slot is not None]
     first, last = max(named, default=0), min(named, default=SLOT_COUNT - 1)
     slot, position = first, 0
@@ -98,7 +99,11 @@ def clusterscan(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _scan_slot(db: Database, slot: int, position: int, count: int) -> tuple[int, list[bytes]]:
-    """The next position, 0 at the end of the slot, and about `count` keys from `position` on."""
+    """One step of CLUSTERSCAN in `slot`: the next position (0 at the end of the slot) and a batch of keys.
+
+    Keys are visited in the order of their CRC-32, and `position` is the lowest CRC-32 to include. A batch has
+    about `count` keys, or more if the slot is large.
+    """
     total = db.count_keys_in_slot(slot)
     if not total:
         return 0, []

@@ -59,7 +59,7 @@ def setslot(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _parse(argv: list[bytes]) -> tuple[SlotChange, list[bytes]]:
-    """The change that a request asks for, and the arguments after it."""
+    """Parse CLUSTER SETSLOT into the requested slot change and the remaining options, such as TIMEOUT."""
     slot, action = parse_slot(argv[2]), as_text(argv[3].lower())
     if action == "stable":
         return SlotChange(slot, action), argv[4:]

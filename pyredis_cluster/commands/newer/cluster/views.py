@@ -50,7 +50,7 @@ info = InfoAdditions()
 
 
 def _views_first(older: Handler, call: Call, argv: list[bytes]) -> Reply:
-    """CLUSTER HELP with the subcommands in `_LISTED_FIRST` at the top."""
+    """Reorder the CLUSTER HELP reply of `older`: INFO, NODES and other common queries come first."""
     header, *lines = older(call, argv)
     first: list[Status] = []
     rest: list[Status] = []

@@ -66,7 +66,7 @@ def hexpire(
     fields = argv[place]
     if value is None:
         return [NO_FIELD] * len(fields)
-    # The encoding changes even if no field gets a time.
+    # Switch the hash to the encoding with field expiry, even if no field ends up with an expiry time.
     value = db.timed(key, value)
     replies = set_times(call, key, value, fields, when_ms, condition)
     if changed := fields_with(DONE, fields, replies):
@@ -96,7 +96,11 @@ def httl(unit: int, call: Call, argv: list[bytes]) -> Reply:
 
 
 def in_unit(call: Call, unit: int, *, rounding_ms: int) -> Callable[[int], int]:
-    """A function that converts Unix times in milliseconds to `unit`. For seconds, it adds `rounding_ms`."""
+    """Make a function that converts a Unix time in milliseconds for the reply of HTTL or a related command.
+
+    The flags in `unit` select seconds or milliseconds, and time to live or Unix time. For seconds,
+    `rounding_ms` is added before rounding down.
+    """
     origin_ms = call.now_ms if unit & RELATIVE else 0
     if unit & SECONDS:
         return lambda when_ms: (when_ms - origin_ms + rounding_ms) // 1000

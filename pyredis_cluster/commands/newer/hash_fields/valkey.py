@@ -56,7 +56,10 @@ _WRONG_COUNT = CommandError("ERR numfields should be greater than 0 and match th
 
 
 def hexpire(command: str, unit: int, call: Call, argv: list[bytes]) -> Reply:
-    """HEXPIRE with a time in `unit`. Like EXPIRE, it accepts XX together with GT or LT."""
+    """Run Valkey's HEXPIRE, HPEXPIRE, HEXPIREAT or HPEXPIREAT. Returns a result code for each field.
+
+    `unit` is the flag EX, PX, EXAT or PXAT, and says how to read the time. XX may be combined with GT or LT.
+    """
     at = _find_keyword(argv, 3)
     conditions = parse_conditions(argv[3:at])
     fields = _counted_words(argv, at)
@@ -75,7 +78,11 @@ def hexpire(command: str, unit: int, call: Call, argv: list[bytes]) -> Reply:
 
 
 def httl(unit: int, call: Call, argv: list[bytes]) -> Reply:
-    """HTTL with times in `unit`."""
+    """Run Valkey's HTTL, HPTTL, HEXPIRETIME or HPEXPIRETIME, for `unit` EX, PX, EXAT or PXAT respectively.
+
+    Returns each field's time; -1 if it has none, -2 if the field is missing. Seconds are rounded to the
+    nearest one.
+    """
     fields = _counted_words(argv, 2, wrong_count=SYNTAX_ERROR)
     return shown_times(call.db.read(argv[1], Hash), fields, expiry.in_unit(call, unit, rounding_ms=500))
 
@@ -166,7 +173,8 @@ def _report_expired(call: Call, key: bytes, value: Hash, fields: list[bytes]) ->
 
 def _parse(argv: list[bytes], known: Known, *, width: int) -> tuple[Options, list[bytes]]:
     """Parse HGETEX or HSETEX into its options and the arguments after `numfields` (`width` per field)."""
-    # Valkey mistakes a key named `fields` for the keyword, so its replicas cannot run such a request.
+    # Start the search for FIELDS at the key. Valkey does so too, and mistakes a key named `fields` for the
+    # keyword. If this server accepted such a request, a real Valkey replica could not run it.
     at = _find_keyword(argv, 1)
     return Options.parse(argv, known, 2, max(at, 2)), _counted_words(argv, at, width)
 
@@ -182,7 +190,10 @@ def _find_keyword(argv: list[bytes], start: int) -> int:
 def _counted_words(
     argv: list[bytes], at: int, width: int = 1, wrong_count: CommandError = _WRONG_COUNT
 ) -> list[bytes]:
-    """The words after `FIELDS numfields` at index `at`. There must be `width` for each field."""
+    """Return the arguments after `FIELDS numfields`, where `at` is the index of FIELDS.
+
+    Raises `wrong_count` if there are none, or if their number is not `numfields` times `width`.
+    """
     words = argv[at + 2 :]
     if integer(argv[at + 1]) * width != len(words) or not words:
         raise wrong_count

@@ -28,7 +28,10 @@ F = TypeVar("F")
 
 
 class NewSection(NamedTuple):
-    """A section that follows the one with the title `after`. `groups` are arguments of INFO that show it."""
+    """An INFO section added by a newer version. It is shown after the section with the title `after`.
+
+    `groups` are the INFO arguments, such as `all`, that include it.
+    """
 
     title: str
     after: str
@@ -63,7 +66,10 @@ class Layout:
 
 
 class InfoAdditions:
-    """Additions to INFO about one subject. Its decorators can be stacked, for several places or releases."""
+    """Collects the INFO fields and sections that newer versions add for one feature.
+
+    Its decorators can be stacked to register one function at several positions or for several releases.
+    """
 
     def __init__(self) -> None:
         self.steps: list[tuple[str, Callable[[Layout], None]]] = []

@@ -44,7 +44,10 @@ def _setslot(older: Handler, call: Call, argv: list[bytes]) -> Reply:
 
 
 def _hiding(correct: Callable[[HiddenSlots, Reply], Reply]) -> Wrap:
-    """Make a handler wrapper that filters replies through `correct` while a migration hides some slots."""
+    """Make a handler wrapper that removes keys from the reply if a slot migration hides them from clients.
+
+    `correct` gets the hidden slots and the original reply, and returns the reply to send.
+    """
 
     def run(older: Handler, call: Call, argv: list[bytes]) -> Reply:
         reply, hidden = older(call, argv), call.keyspace.hidden
@@ -92,6 +95,6 @@ cluster.since(_BOTH, "KEYS", wrap=_hiding(_visible_keys))
 cluster.since(_BOTH, "SCAN", wrap=_hiding(_visible_page))
 cluster.since(_BOTH, "DBSIZE", wrap=around(_dbsize))
 cluster.since(_BOTH, "RANDOMKEY", wrap=around(_randomkey))
-# Redis only: in Valkey, these two commands still see the keys of a slot that a migration hides.
+# Redis only: in Valkey, GETKEYSINSLOT and COUNTKEYSINSLOT still see the keys that a migration hides.
 cluster.since(REDIS, "CLUSTER GETKEYSINSLOT", wrap=_hiding(_visible_keys))
 cluster.since(REDIS, "CLUSTER COUNTKEYSINSLOT", wrap=around(_countkeysinslot))

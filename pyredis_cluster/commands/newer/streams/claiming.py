@@ -37,7 +37,11 @@ def read_and_claim(call: Call, argv: list[bytes], rules: ReadRules, options: Rea
 
 
 def _delays_ms(call: Call, options: ReadOptions) -> Iterator[int]:
-    """Yield the milliseconds until each pending entry, or one delivered now, reaches CLAIM's idle time."""
+    """Yield the delays in milliseconds after which a blocked XREADGROUP CLAIM may find an entry to claim.
+
+    There is one for each pending entry that has not been idle long enough yet, and one for entries that may
+    be delivered from now on.
+    """
     assert options.min_idle_ms is not None
     yield max(options.min_idle_ms, _LEAST_WAIT_MS)
     idle_since_ms = call.now_ms - options.min_idle_ms

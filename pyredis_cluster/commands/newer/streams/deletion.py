@@ -31,7 +31,10 @@ _MISSING, _DELETED, _REFERENCED = -1, 1, 2
 
 
 def _parse(argv: list[bytes], at: int) -> tuple[Policy, list[bytes]]:
-    """The policy and the unparsed ids in the arguments from index `at` on. Raises CommandError."""
+    """Parse `[KEEPREF | DELREF | ACKED] IDS numids id ...` from index `at` on. Raises CommandError.
+
+    Returns the option (KEEPREF by default) and the ids, still as text.
+    """
     policy = None
     ids = []
     while at < len(argv):
@@ -51,12 +54,16 @@ def _parse(argv: list[bytes], at: int) -> tuple[Policy, list[bytes]]:
 
 
 def _delete(call: Call, stream: Stream, entry_id: StreamId, policy: Policy) -> int:
-    """Delete an entry if the policy allows it. Returns the result for the reply."""
+    """Delete a stream entry for XDELEX or XACKDEL. Returns 1 if deleted, -1 if missing, 2 if kept.
+
+    ACKED keeps an entry that some group has not read or acknowledged. DELREF also removes the entry from the
+    pending lists of all groups.
+    """
     if policy is Policy.ACKED and is_referenced(stream, entry_id):
         return _REFERENCED
     if policy is Policy.DELREF and drop_references(stream, entry_id):
-        # Replicas must drop the references even if the entry itself is gone. Redis does not propagate this
-        # case.
+        # Replicas must also remove the id from their pending lists, even if the entry was deleted from the
+        # stream earlier. Redis propagates nothing in that case.
         call.propagate_as_is()
     return _DELETED if stream.delete(entry_id) else _MISSING
 

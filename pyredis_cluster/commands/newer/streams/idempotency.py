@@ -38,7 +38,10 @@ _KEY = KeyRange(1, flags=RW | UPDATE)
 
 
 class _AddOptions(PolicyOptions):
-    """The options of XADD. `producer` is empty without IDMP and IDMPAUTO, `message` without IDMP."""
+    """The options of XADD, including `IDMP pid iid` and `IDMPAUTO pid`.
+
+    `producer` holds the producer id `pid`, and `message` the message id `iid`. Each is empty if not given.
+    """
 
     producer = message = b""
 
@@ -108,8 +111,9 @@ def xadd_once(call: Call, argv: list[bytes]) -> Reply:
     if stream is not None:
         producers = _producers(stream)
         known = producers.find(options.producer, message, call.now_ms)
-        # A primary propagates a duplicate with `*`, and a new message with its id. Follow its decision,
-        # because messages expire at another moment on a replica, or while an AOF is loaded.
+        # In a replicated XADD or one from the AOF, the id `*` marks a duplicate, and an explicit id a new
+        # message. Trust that mark, because this server may forget message ids at a different time than the
+        # primary did.
         is_duplicate = given is None if call.session.obeys else known is not None
         if is_duplicate:
             producers.duplicates += 1

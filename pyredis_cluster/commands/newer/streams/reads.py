@@ -50,14 +50,14 @@ def _xread(rules: ReadRules, last_id: _LastId, call: Call, argv: list[bytes]) ->
 
 
 def _before_last(call: Call, key: bytes, last_id: _LastId) -> bytes:
-    """The id before the last one of a stream, so that XREAD returns the last entry."""
+    """The id to use in place of XREAD's `+`: one below the stream's last id, or 0-0 if there is none."""
     stream = call.db.peek(key)
     last = last_id(stream) if isinstance(stream, Stream) else MIN_ID
     return id_text(MIN_ID if last == MIN_ID else previous_id(last))
 
 
 def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
-    """XREADGROUP with an error text for the id `+`, and with CLAIM if the version has it."""
+    """Run XREADGROUP of newer versions: refuse the id `+` with its own error, and handle CLAIM if given."""
     options = read_options(argv, is_group=True, is_script=False, has_claim=rules.has_claim)
     try:
         if options.min_idle_ms is not None:

@@ -28,7 +28,10 @@ _HISTORY = "Added the `KEEPREF`, `DELREF` and `ACKED` options."
 
 
 class PolicyOptions(TrimOptions):
-    """Trimming options plus KEEPREF, DELREF or ACKED. With DELREF or ACKED, `~` only limits the work."""
+    """The trimming options of XADD and XTRIM, including KEEPREF, DELREF and ACKED.
+
+    With DELREF or ACKED, entries are removed one by one even with `~`, which then only caps their number.
+    """
 
     _policy: Policy | None = None
     _is_single = False
@@ -47,8 +50,9 @@ class PolicyOptions(TrimOptions):
     def make_exact(self, argv: list[bytes], stream: Stream) -> None:
         """Change the XADD or XTRIM in `argv`, so that replicas remove exactly the entries removed here."""
         at = self.threshold_at
-        # Redis always propagates the remaining length or the first id as the threshold. With DELREF or ACKED,
-        # its replicas then remove too few entries.
+        # With DELREF or ACKED, propagate the requested threshold, or the id at which LIMIT stopped trimming.
+        # Redis propagates the remaining length or the first id instead, so its replicas remove too few
+        # entries.
         if self._stopped_at is not None:
             argv[at - 2 : at + 1] = b"MINID", b"=", id_text(self._stopped_at)
         elif self._is_single:
@@ -95,7 +99,7 @@ class PolicyOptions(TrimOptions):
         return places
 
     def _is_surplus(self, entry_id: StreamId, remaining: int) -> bool:
-        """Whether the threshold allows removing entries up to `entry_id`, if `remaining` are then left."""
+        """Whether MINID or MAXLEN allows trimming up to `entry_id`, which would leave `remaining` entries."""
         if self.min_id is not None:
             return entry_id < self.min_id
         assert self.length is not None

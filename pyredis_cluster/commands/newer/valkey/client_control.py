@@ -80,7 +80,7 @@ def client_kill(filters: Mapping[bytes, MakeFilter], call: Call, argv: list[byte
 
 
 def _ignoring_extra_words(handler: Handler) -> Handler:
-    """Wrap CLIENT PAUSE or UNBLOCK to ignore the arguments after the timeout or id if there are several."""
+    """Wrap CLIENT PAUSE or UNBLOCK: if two or more arguments follow the timeout or id, ignore them all."""
     return lambda call, argv: handler(call, argv[:3] if len(argv) > 4 else argv)
 
 

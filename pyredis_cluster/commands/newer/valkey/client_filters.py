@@ -107,7 +107,7 @@ def _letters(known: bytes, letters_of: Callable[[Session], bytes]) -> MakeFilter
 
 
 def _flags(session: Session) -> bytes:
-    # A monitor also counts as a replica.
+    # For the FLAGS filter, a MONITOR client (flag `O`) also has the flag of a replica (`S`).
     return client_flags(session).replace(b"O", b"OS")
 
 

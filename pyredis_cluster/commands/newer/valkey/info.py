@@ -81,7 +81,8 @@ def _expired_fields(server: ServerState) -> Fields:
 
 @info.after("expired_stale_perc", "valkey-9.0.0")
 def _stale_hashes(server: ServerState) -> Fields:
-    # Valkey estimates this from samples. This server takes none: it expires fields in order of time.
+    # Valkey samples hashes to estimate the percentage that still hold expired fields. This server deletes
+    # fields in order of expiry time, without sampling, so it reports 0.
     yield "expired_keys_with_volatile_items_stale_perc", "0.00"
 
 

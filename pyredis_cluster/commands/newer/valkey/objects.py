@@ -32,7 +32,7 @@ def _encoding(room: tuple[int, int], call: Call, argv: list[bytes]) -> Reply:
 
 
 def _with_fast_object(debug: Handler) -> Handler:
-    """Wrap DEBUG: `OBJECT key FAST` leaves out the sizes."""
+    """Wrap DEBUG to accept `OBJECT key FAST`, which omits `serializedlength` and `ql_uncompressed_size`."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
         if len(argv) != 4 or argv[1].upper() != b"OBJECT":

@@ -23,7 +23,8 @@ def _strict(places_of: _Places) -> Wrap:
         def run(call: Call, argv: list[bytes]) -> Reply:
             for place in places_of(argv):
                 if is_hex_or_padded(argv[place]) and not argv[place].isalpha():
-                    # Let the handler refuse the number, with its own text and after its other checks.
+                    # Replace the hexadecimal or space-padded number by `nan`. The handler then refuses it
+                    # with its own error message, and only after its earlier checks.
                     return handler(call, [*argv[:place], b"nan", *argv[place + 1 :]])
             return handler(call, argv)
 

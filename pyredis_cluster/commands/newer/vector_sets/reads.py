@@ -70,7 +70,7 @@ def vinfo(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _set_with_element(call: Call, argv: list[bytes]) -> VectorSet | None:
-    """The set of a request `COMMAND key element`, if it has that element."""
+    """The vector set at the key `argv[1]`; None if it is missing or lacks the element `argv[2]`."""
     value = call.db.read(argv[1], VectorSet)
     return value if value is not None and argv[2] in value.vectors else None
 

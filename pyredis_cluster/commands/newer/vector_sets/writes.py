@@ -126,7 +126,11 @@ def _new_set(call: Call, addition: _Addition) -> VectorSet:
 
 
 def _fitted(addition: _Addition, value: VectorSet) -> Sequence[float]:
-    """The vector to store. Raises CommandError if the arguments do not fit the set."""
+    """Check VADD's arguments against the vector set `value`, and return the vector to store.
+
+    The vector's dimension is reduced if the set was created with REDUCE. Raises CommandError if the
+    quantization, M, dimension or use of REDUCE differs from the set's.
+    """
     if not isinstance(value.quantization, addition.quantization):
         raise _OTHER_QUANTIZATION
     if addition.max_links != value.max_links:

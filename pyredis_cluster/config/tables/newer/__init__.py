@@ -25,7 +25,10 @@ from pyredis_cluster.version import Version, first_release, has, version
 
 
 class Change(NamedTuple):
-    """The fields of a `Directive` that the releases in `since` have changed."""
+    """A change to the directive `name`, from the releases in `since` on.
+
+    `fields` maps attributes of `Directive`, such as `default`, to their new values.
+    """
 
     name: str
     since: str
