@@ -90,7 +90,7 @@ class Executor:
             raise results[1]
         step.node.slots.add(slot)
         if step.closes:
-            # Not in the transaction: in Valkey, SETSLOT waits for the replicas.
+            # Send CLUSTER SETSLOT STABLE outside MULTI/EXEC, because in Valkey it waits for the replicas.
             self._take(CloseSlot(step.node, slot))
 
     def _forget(self, step: ForgetSlot) -> None:

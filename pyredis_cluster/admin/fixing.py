@@ -123,7 +123,7 @@ class Fixer:
             if not plans:
                 continue
             self._console.write(f"{heading}\n{describe_slots(affected)}\n")
-            # `--cluster-yes` does not answer this question: the user has to see which slots are concerned.
+            # Ask for confirmation even with `--cluster-yes`: the user has to see which slots get an owner.
             if not confirm(self._console, question):
                 self._has_failed = True
             elif not self._carry_out_all("Covering slots", plans):

@@ -73,7 +73,8 @@ class Observer:
 
     def _ask_all(self, members: list[Member]) -> list[Member]:
         with ThreadPoolExecutor(_AT_ONCE) as threads:
-            # Ask the first node again, too, since its earlier answers may be older than the other nodes'.
+            # Query all nodes, including the one that supplied the list of members, so that all answers are
+            # equally recent.
             list(threads.map(self._fill, members))
         return members
 
@@ -114,9 +115,9 @@ class Observer:
         return Answers(text, _text(cluster_info), itself, view, tuple(nodes))
 
     def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Node]]:
-        """For a server outside a cluster: the address of its primary, and the primary with its replicas.
+        """Find the primary and replicas of the non-cluster server at `address`, using INFO.
 
-        Raises AdminError.
+        Returns the primary's address, and a list of the primary and its replicas. Raises AdminError.
         """
         # In Valkey, the field `redis_mode` is called `server_mode`.
         if "sentinel" in (answers.text("redis_mode"), answers.text("server_mode")):

@@ -93,7 +93,8 @@ class _OpenSlot:
         self._find_owners()
         owner = self.owners[0] if len(self.owners) == 1 else None
         self._find_movers(owner)
-        # Note the addresses for the messages below now, because the code below changes these lists.
+        # Save the addresses of the migrating and importing nodes for later messages, because planning the
+        # repair changes both lists of nodes.
         migrating, importing = _addresses(self.migrating), _addresses(self.importing)
         if migrating:
             self.plan.say(Tone.PLAIN, f"Set as migrating in: {migrating}")
@@ -139,7 +140,10 @@ class _OpenSlot:
         return owner
 
     def _demote_other_owners(self, owner: Node) -> None:
-        """Make `owner` the only owner. The others import the slot from it, until `_close` ends that state."""
+        """Add the steps that make `owner` the only owner of the slot.
+
+        The other owners are set to import the slot from `owner`. Later steps of the plan end that state.
+        """
         for node in self.owners:
             if node is owner:
                 continue
@@ -158,8 +162,8 @@ class _OpenSlot:
             case 1, 1:
                 self._finish_move()
             case 0, 0:
-                # The steps so far, which leave one owner, are enough. redis-cli does the same, but then
-                # reports a failure.
+                # No node is migrating or importing the slot, and the plan already gives it one owner, so the
+                # repair is complete. redis-cli takes the same steps, but then reports a failure.
                 return True
             case 0, _:
                 self._gather_keys(owner)

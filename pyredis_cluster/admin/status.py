@@ -119,7 +119,7 @@ class Status:
 
     @property
     def cluster_info(self) -> str:
-        """The reply to CLUSTER INFO of the node whose CLUSTER NODES has listed the `members`.
+        """The CLUSTER INFO reply of the node that supplied the list of cluster members.
 
         If that node no longer answers, the reply of another member; empty if there is none.
         """

@@ -104,7 +104,7 @@ def _count(number: int, one: str, many: str) -> str:
 
 
 def _flowed(facts: Iterable[Span], width: int) -> list[Line]:
-    """Texts side by side, on as many lines as they need."""
+    """Join `facts` with ` · `, and start a new line whenever the next one would exceed `width`."""
     lines: list[Line] = [[]]
     used = 0
     for fact in facts:
@@ -228,9 +228,9 @@ def _widths(columns: Sequence[Column]) -> list[int]:
 
 
 def _fitting(columns: list[Column], width: int) -> list[Column]:
-    """Leave out the least important columns until the others fit the width.
+    """Leave out the least important table columns until the others fit into `width` characters.
 
-    The column with the slots may be made narrower for that: `_laid_out` cuts its texts.
+    The slots column counts with its minimum width, because its texts can be truncated.
     """
     while columns:
         widths = _widths(columns)

@@ -45,7 +45,7 @@ def _context(options: TlsOptions) -> ssl.SSLContext:
             context.set_default_verify_paths()
         what = "Invalid client certificate or private key"
         if options.certificate:
-            # Without a password, OpenSSL would ask for one at the terminal.
+            # Pass an empty password, so that OpenSSL does not prompt for one if the key is encrypted.
             context.load_cert_chain(options.certificate, options.key, password="")
         what = "Error while configuring ciphers"
         context.set_ciphers(options.ciphers or "DEFAULT")

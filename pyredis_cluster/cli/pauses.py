@@ -62,7 +62,11 @@ class ShortCollections:
         gc.callbacks.append(self._reported)
 
     def attend(self, server: Server) -> None:
-        """Make a server process large tables in steps, and collect garbage often while many keys change."""
+        """Set up `server` so that memory management delays its clients only briefly.
+
+        Long tasks, such as freeing large tables, then run in short steps, and garbage is collected frequently
+        while many keys change.
+        """
         server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 

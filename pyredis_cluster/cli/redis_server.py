@@ -210,8 +210,8 @@ def run_loop(work: Callable[[asyncio.AbstractEventLoop], Coroutine[None, None, i
         try:
             return runner.run(work(runner.get_loop()))
         finally:
-            # Closing the loop closes the socket to which Python reports signals. Without this, a signal that
-            # arrives while the program ends would print an error.
+            # Stop Python from reporting signals to the event loop's socket, which is about to be closed.
+            # Otherwise a signal that arrives while the program ends would print an error.
             signal.set_wakeup_fd(-1)
 
 
@@ -253,8 +253,8 @@ def handle_signals(
         asked = stop(name)
 
     def arrived(number: int, frame: FrameType | None) -> None:
-        # `loop.add_signal_handler` would call `received` only after the last snapshot is written, so a second
-        # SIGINT could not interrupt that.
+        # Handle a second SIGINT directly, so that it can interrupt the snapshot written at shutdown. A
+        # handler set with `loop.add_signal_handler` would run only after that snapshot is complete.
         if asked and number == signal.SIGINT and is_ending():
             abandon()
             log.from_signal("You insist... exiting now.")
@@ -292,5 +292,6 @@ def handle_continuing(loop: asyncio.AbstractEventLoop, servers: Sequence[Server]
                 server.process_continued()
 
     if hasattr(signal, "SIGCONT"):
-        # `loop.add_signal_handler` would be too late: it calls the handler only after the sockets are served.
+        # The servers must learn of SIGCONT before they serve waiting requests. A handler set with
+        # `loop.add_signal_handler` would run only afterwards.
         signal.signal(signal.SIGCONT, told)

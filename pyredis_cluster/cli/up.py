@@ -212,7 +212,8 @@ class _SignalHandler:
             if self._fleet.goes_on:
                 self._end_at_once()
             return
-        # `loop.add_signal_handler` would be too late: it calls the handler only after all data is saved.
+        # Make the next Ctrl-C end the program at once. A handler set with `loop.add_signal_handler` would run
+        # only after the nodes have saved all data.
         signal.signal(signal.SIGINT, lambda *_: self._end_at_once())
         self._fleet.stop(name, force=name in ("SIGHUP", "SIGBREAK"))
 

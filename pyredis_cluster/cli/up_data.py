@@ -64,7 +64,7 @@ class UpServer(Server):
         return super().shutdown(save=True, now=now, force=False)
 
     def _resume_aof(self) -> None:
-        """Turn the AOF on again, if a shutdown that was given up has turned it off."""
+        """Turn the AOF on again if it was turned off for a shutdown that was then aborted."""
         if self._is_aof_paused:
             self._is_aof_paused = False
             # If this fails, the log says why, and the server runs on without an AOF.

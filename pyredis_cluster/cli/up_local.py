@@ -198,7 +198,11 @@ class LocalFleet:
         self._cluster.servers[self._cluster.servers.index(ended)] = started
 
     async def _replace(self, node: LocalNode, schedule: Schedule) -> tuple[LocalNode, int]:
-        """Replace a node. Returns its successor and the number of connections that had to be closed."""
+        """Simulate the replacement of a node during maintenance.
+
+        Returns the new node (outside a cluster, `node` itself) and the number of client connections that had
+        to be closed.
+        """
         from pyredis_cluster.testing.membership import replace_in_cluster, replace_standalone
 
         if not self._options.shape.is_cluster:

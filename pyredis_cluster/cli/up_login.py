@@ -39,12 +39,12 @@ class Login(NamedTuple):
 
 
 def login_for(config: Config, commands: Sequence[str], needed_by: str = "") -> Login:
-    """Of the users whose password is known, the one who may run the most of `commands`.
+    """Choose the user who may run the most of `commands`, among the users whose password is known.
 
-    If several may run equally many, the default user is preferred, then the first in the configuration.
-    `needed_by` names the nodes, such as "replicas", that cannot work unless the user may run all `commands`.
-
-    Raises UpError if `needed_by` is given and nobody may run them all, and whenever `password_of` does.
+    In a tie, the default user is preferred, then the first in the configuration. `needed_by` names the nodes,
+    such as "replicas", that cannot work unless the user may run all `commands`. Raises UpError if `needed_by`
+    is given and nobody may run them all, or if the default user is enabled but only a hash of its password is
+    known.
     """
     if not config.users:
         return Login("", config.text("requirepass"))

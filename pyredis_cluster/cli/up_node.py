@@ -86,7 +86,7 @@ class _Input:
                 return
 
     def _put(self, line: str) -> None:
-        # The call fails if the loop is closed already, because the node has ended.
+        # `call_soon_threadsafe` raises RuntimeError if the node has ended and closed its event loop.
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._take, line)
 
@@ -107,7 +107,8 @@ def _tell(event: str, details: Any = None) -> None:
 
 
 async def _run(loop: asyncio.AbstractEventLoop) -> int:
-    # Imported here, because the process that starts this one only needs the functions above.
+    # Import the server modules here, because the parent process also imports this module and does not always
+    # need them.
     from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_process
     from pyredis_cluster.cli.up_data import UpServer
     from pyredis_cluster.cli.up_local import Lines, shutdown_options, start_log

@@ -103,10 +103,10 @@ class UpOptions:
 
     @property
     def own_host(self) -> str:
-        """The address that a node must announce, or empty if that is 127.0.0.1.
+        """The address that each node must announce to the others; empty if it is 127.0.0.1.
 
-        Other nodes see that address anyway: connections within this host come from 127.0.0.1, whatever
-        loopback address a node listens on.
+        127.0.0.1 needs no announcement: other nodes see it as the source of every loopback connection,
+        whichever loopback address the connecting node listens on.
         """
         return "" if self.host == "127.0.0.1" else self.host
 
@@ -145,7 +145,8 @@ def directives_of(words: Sequence[str]) -> bytes:
     try:
         load_text(lines, source="the command line")
     except ConfigFileError as error:
-        # The version may come from --config or --dir. `shared_config` checks the lines that depend on it.
+        # Ignore errors about directives that the default Redis version lacks, because --config or --dir may
+        # select another version. `shared_config` checks these directives later.
         if error.line is None or error.line.text.split()[0].decode().lower() in names_of(DEFAULT):
             raise UpError(_explained(error)) from None
     return lines
@@ -299,8 +300,8 @@ def node_config(options: UpOptions, node: NodePlan) -> Config:
     given = config
     if own_file is not None:
         given = shared_config(options)
-        # The node's file may have users that CONFIG REWRITE saved in an earlier start, with old passwords. So
-        # the default user and all users given now are not taken from there.
+        # Ignore the entries in the node's own redis.conf for the default user and for users that the current
+        # options define: CONFIG REWRITE may have saved them with the passwords of an earlier start.
         known = {b"default", *[name for name, *_ in given.users]}
         config.users = given.users + [user for user in config.users if user[0] not in known]
     if not given.data("masterauth"):

@@ -92,7 +92,7 @@ class NodeProcess:
             for line in answers:
                 self._loop.call_soon_threadsafe(self._heard, line)
         code = self._launched.wait()
-        # The call fails if the event loop is closed already.
+        # Report the exit code to the event loop. That raises RuntimeError if the loop is already closed.
         with contextlib.suppress(RuntimeError):
             self._loop.call_soon_threadsafe(self._has_ended, code)
 

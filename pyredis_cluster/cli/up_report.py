@@ -206,7 +206,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
     if login.user or login.password:
         status_login += f" -a {_for_shell(login.password)}"
         py_login += f", password={login.password!r}"
-        # Without this option redis-cli prints a warning about the password.
+        # Without `--no-auth-warning`, redis-cli warns about a password on its command line.
         cli_login = f" --no-auth-warning{status_login}"
     tls = py_sentinel = ""
     tls_row: list[tuple[str, str]] = []

@@ -117,9 +117,10 @@ def write_privately(path: str, text: str) -> None:
 
 
 def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
-    """Return `before`, the shape of the last start.
+    """Check the requested node counts and port (`shape`) against the last start, and return `before`.
 
-    Raises UpError if an option that the command line has set (one in `given`) differs from it.
+    `before` has the values of that start. Only the options named in `given`, which were set on the command
+    line, are compared. Raises UpError if one differs.
     """
     for name in sorted(given):
         if getattr(shape, name) != getattr(before, name):

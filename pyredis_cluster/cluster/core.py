@@ -65,8 +65,8 @@ class ClusterCore:
             state.newer = NewerRules(state)
         self.shown = state
         """The nodes and slots that clients are shown: `state`, or wrong ones set by a test with FAULT."""
-        # One byte per slot: 1 if commands for the slot run here without a call of `redirect`. The server
-        # keeps a reference to this object, so it is changed in place and never replaced.
+        # One byte per slot: 1 if this node serves the slot without checking for a MOVED or ASK redirection.
+        # The server keeps a reference to this object, so it is changed in place and never replaced.
         self.served = state.served
         if config:
             load_nodes_conf(state, config)
@@ -120,7 +120,10 @@ class ClusterCore:
         resume_check.wake(self.state)
 
     def is_up_to_date(self) -> bool:
-        """Whether clients may be served: the nodes that `wake` asked have answered, or had enough time."""
+        """Whether this node may serve clients again after a long pause.
+
+        False while it waits, for a limited time, for other nodes to report who owns the slots now.
+        """
         return resume_check.is_up_to_date(self.state)
 
     def receive(self, link_id: int, message: Message, size: int = 0) -> None:
@@ -134,7 +137,7 @@ class ClusterCore:
         return self.state.accept_link(peer_ip, local_ip).link_id
 
     def link_connected(self, link_id: int, peer_ip: str) -> None:
-        """Send the first PING or MEET on a connection that `Ready.connects` asked for."""
+        """Send the first PING or MEET on an outgoing cluster bus connection that is now established."""
         link = self.state.links.get(link_id)
         if link is None or link.node is None:
             return

@@ -145,7 +145,10 @@ def _rank(state: ClusterState) -> int:
 
 
 def _step_ms(state: ClusterState) -> int:
-    """The unit of the delay before an election. Valkey 9.1 shortens it along with the node timeout."""
+    """The base time from which a replica computes how long it waits before it requests votes.
+
+    It is 500 ms. Valkey 9.1 uses less if `cluster-node-timeout` is short.
+    """
     if not state.settings.scales_election_delay:
         return _STEP_MS
     return max(min(state.settings.node_timeout_ms // _STEPS_PER_NODE_TIMEOUT, _STEP_MS), 1)
@@ -189,7 +192,7 @@ def _ask_for_votes(state: ClusterState, candidacy: Candidacy) -> None:
     state.out.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     state.out.save_config(fsync=True)
     state.out.update_state = True
-    # In a failover on request, this flag tells the voters to vote although the primary is up.
+    # After CLUSTER FAILOVER, the flag FORCE_ACK asks for votes although this replica's primary is up.
     forced = 0 if state.manual_failover is None else wire.FORCE_ACK
     broadcast(state, MessageType.FAILOVER_AUTH_REQUEST, message_flags=forced)
 

@@ -49,7 +49,7 @@ def load_nodes_conf(state: ClusterState, text: str) -> None:
         raise NodesConfError(line)
     me = state.myself.node_id
     state.out.log("notice", f"Node configuration loaded, I'm {me}")
-    # The saved epoch is too low if somebody has edited its line.
+    # Raise the current epoch to the highest config epoch. It may be lower in a file that was edited by hand.
     state.current_epoch = state.greatest_epoch()
 
 

@@ -120,7 +120,7 @@ def broadcast_pong(state: ClusterState, *, among_replicas: bool = False) -> None
     nodes = [node for node in state.nodes.values() if not node.flags & (wire.MYSELF | wire.HANDSHAKE)]
     if among_replicas:
         nodes = [node for node in nodes if node.primary is not None and node.primary in (me, me.primary)]
-    # All Redis nodes get the same extensions, and so do all Valkey nodes.
+    # Build one PONG for each kind of receiver (unknown, Redis, Valkey), because their extensions differ.
     for is_valkey in (None, False, True):
         if alike := [node for node in nodes if node.is_valkey is is_valkey]:
             send_to_nodes(state, alike, MessageType.PONG, _gossip(state, alike[0]))
@@ -168,8 +168,8 @@ def choose_gossip(state: ClusterState) -> list[KnownNode]:
         if node is state.myself or node.is_suspected:
             continue
         if node.flags & (wire.HANDSHAKE | wire.NOADDR) or (node.link is None and not node.slot_count):
-            # As in Redis, count down each time that an unsuitable node is drawn, even the same one twice. So
-            # the loop ends early if there are many unsuitable nodes.
+            # As in Redis, lower the count of remaining candidates each time that a node unsuitable for gossip
+            # is drawn, even the same one twice. So the search ends early if there are many such nodes.
             fresh -= 1
             continue
         if node not in chosen:

@@ -50,7 +50,7 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
     """
     me = state.myself
     owner = checked_owner(state, slot, node_id)
-    # Only in Valkey can this node be a replica here.
+    # In Valkey, replicas also run CLUSTER SETSLOT. A replica checks whether its primary owned the slot.
     primary = me.slot_owner
     was_ours = state.slots[slot] is primary
     is_news = state.slots[slot] is not owner or slot in state.migrating_to or slot in state.importing_from

@@ -268,7 +268,10 @@ class ClusterState:
         return len(slots)
 
     def open_slot(self, slot: int, table: dict[int, KnownNode], node: KnownNode | None) -> None:
-        """Mark a slot in `table` (`migrating_to` or `importing_from`); remove the mark if `node` is None."""
+        """Mark `slot` as migrating to or importing from `node`, or clear that state if `node` is None.
+
+        `table` selects the direction: it is `self.migrating_to` or `self.importing_from`.
+        """
         if node is None:
             table.pop(slot, None)
         else:
@@ -284,9 +287,9 @@ class ClusterState:
             self._refresh_served(slot)
 
     def refresh_all_served(self) -> None:
-        """Update in `served` which slots this node serves, after `ok` has changed.
+        """Recompute which slots this node serves, after the cluster state has become ok or fail.
 
-        `served` is changed in place, because the server keeps a reference to it.
+        The table `served` is changed in place, because the server keeps a reference to it.
         """
         self.served[:] = self._served_as_of_now()
 

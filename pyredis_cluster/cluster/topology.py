@@ -52,7 +52,8 @@ def shards_reply(state: ClusterState, advertised: AdvertisedAddresses = AS_ANNOU
         slots: list[Value] = []
         shown = members[0]
         if state.settings.finds_shard_slots:
-            # The first member may be a failed primary that was replaced.
+            # Take the shard's slots from the node that has the most, because the shard's first node may be a
+            # failed primary that has lost its slots.
             shown = max(members, key=lambda node: node.slot_count)
         for run in bitmap.ranges(shown.slot_owner.slots):
             slots.extend(run)

@@ -40,7 +40,7 @@ _BYTE_OR_BIT = ("7.0.0", "Added the `BYTE|BIT` option.")
 
 
 def _bit_offset(call: Call, text: bytes) -> int:
-    """Parse the offset of a bit. Raises BAD_OFFSET if no string may be long enough to have that bit."""
+    """Parse a bit offset. Raises BAD_OFFSET if it is invalid or beyond the maximum length of a string."""
     offset = integer(text, BAD_OFFSET)
     if offset < 0 or (offset >> 3 >= call.server.max_bulk_bytes and not call.session.obeys):
         raise BAD_OFFSET

@@ -150,8 +150,9 @@ def disconnect(call: Call, sessions: list[Session]) -> None:
 def client_kill_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT KILL ip:port, or filters
 
-    Disconnects clients as in 7.0, except that an id of 0 or less matches no client instead of being refused,
-    and that a request without arguments is a syntax error.
+    Disconnects the matching clients, and replies with their number, or with `OK` for `ip:port`. In Redis 6.2,
+    an id of 0 or less matches no client instead of being refused, and a request without arguments is a syntax
+    error.
     """
     if len(argv) == 2:
         raise SYNTAX_ERROR

@@ -82,7 +82,7 @@ def client_tracking(call: Call, argv: list[bytes]) -> Reply:
         server.tracking = Tracking(server)
         server.observers_changed()
     server.tracking.enable(wanted)
-    # Redis enables tracking in spite of this error, so it replies with the error and then with `OK`.
+    # For some overlapping prefixes, Redis enables tracking anyway, and replies with an error and then `OK`.
     return OK if error is None else Replies([error, OK])
 
 

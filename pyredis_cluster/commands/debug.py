@@ -122,7 +122,7 @@ def _sleep(call: Call, argv: list[bytes]) -> Reply:
     if 0 < seconds < _SLEEP_MAX_S:
         server = call.server
         server.host.freeze(1000 * seconds)
-        # The sleep begins only after this command, but must count as a part of its running time.
+        # The server freezes only after this function returns, so add the sleep to the command's duration.
         server.slept_ns += int(seconds * 1_000_000_000)
         server.blocking.not_before_ms = call.now_ms + int(1000 * seconds)
     return OK
@@ -216,7 +216,7 @@ def _populate(call: Call, argv: list[bytes]) -> Reply:
             continue
         data = b"value:%d" % number
         db.add(key, String(data[:size].ljust(size, b"\0") if size else data))
-        # Notify without counting a change, so that nothing is sent to replicas.
+        # Send the keyspace event without counting a change, so that nothing is sent to replicas.
         db.notify(key, NOTIFY_GENERIC, b"populate")
     call.propagate_nothing()
     return OK
@@ -292,7 +292,8 @@ def _load_aof(call: Call, argv: list[bytes]) -> Reply:
 
     Raises an error if this server has no such file, or if loading fails; the data may be incomplete then.
     """
-    # If loading ends before `reload` returns, `errors` has the result. Else `loaded` sends the reply later.
+    # Loading the AOF may finish at once or in the background. In the first case its result is stored in
+    # `errors` for an immediate reply; in the second, the reply is sent through `later`.
     later: LaterReply | None = None
     errors: list[CommandError | None] = []
 
@@ -313,7 +314,7 @@ def _load_aof(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _help(call: Call, argv: list[bytes]) -> Reply:
-    """HELP: an array of status lines."""
+    """HELP: the help text of DEBUG, as an array of status lines."""
     return help_lines(argv[0], _HELP)
 
 

@@ -33,7 +33,7 @@ _NO_CLUSTER = CommandError("ERR Debug option only available for cluster mode ena
 
 
 def is_on(word: bytes) -> bool:
-    """Whether a switch is on: the word begins with a number other than 0."""
+    """Parse a `0` or `1` argument of DEBUG: True if `word` begins with a number other than 0."""
     return _leading_integer(word) != 0
 
 

@@ -37,7 +37,10 @@ class Export(Job):
         self._send(b"ACK")
 
     def snapshot_sent(self) -> Request:
-        """Note the end of the snapshot. Returns the message that must be sent before any further change."""
+        """Record that the snapshot of the slots was sent, and return the SNAPSHOT-EOF request.
+
+        The caller must send that request to the target before it forwards further writes.
+        """
         self._become(Phase.STREAMING)
         return sync_request(b"SNAPSHOT-EOF")
 
@@ -77,8 +80,8 @@ class Export(Job):
             return
         self._pause_end_ms = max(self._pause_end_ms, state.now_ms + GRANT_MS)
         state.granted[self.target] = state.granted.get(self.target, 0) | self.bits
-        # The bus may be slower than this connection, so name the epoch that the target has to exceed. Valkey
-        # ignores this argument.
+        # Send the highest known epoch, which the target must exceed to claim the slots: it may not have
+        # learned that epoch from the cluster bus yet. Valkey ignores this argument.
         self._send(b"FAILOVER-GRANTED", b"%d" % state.greatest_epoch())
         self._become(Phase.GRANTED)
 

@@ -26,18 +26,18 @@ class Phase(Enum):
     CONNECTING = "connecting"
     AUTHENTICATING = "reading-auth-response"
     ESTABLISHING = "reading-establish-response"
-    # Only at the source:
+    # Phases of the source node only:
     WAITING_TO_SNAPSHOT = "waiting-to-snapshot"
     SNAPSHOTTING = "snapshotting"
     STREAMING = "replicating"
     WAITING_TO_PAUSE = "waiting-to-pause"
     PAUSED = "failover-paused"
-    # Only at the target:
+    # Phases of the target node only:
     WAITING_FOR_ACK = "waiting-for-ack"
     RECEIVING = "receiving-snapshot"
     WAITING_FOR_PAUSE = "waiting-for-paused"
     REQUESTED = "failover-requested"
-    # At source and target, and at their replicas:
+    # Phases shared by the source node, the target node or their replicas:
     GRANTED = "failover-granted"
     TRACKING = "occurring-on-primary"
     CLEANING_UP = "cleaning-up"
@@ -70,7 +70,7 @@ class Outcome(Enum):
 
 
 class Action(Enum):
-    """Something that the server must do for a job."""
+    """An operation, such as connecting or sending keys, that a slot migration asks the server to perform."""
 
     CONNECT = auto()
     DISCONNECT = auto()
@@ -155,7 +155,10 @@ class Job:
 
     @property
     def awaits_reply(self) -> bool:
-        """Whether the other node sends a reply next. After the handshake, both only send requests."""
+        """Whether this node awaits the other node's reply to AUTH or to the opening request.
+
+        After this handshake, the two nodes of a migration send each other only requests, without replies.
+        """
         return self.phase in (Phase.AUTHENTICATING, Phase.ESTABLISHING)
 
     @property
@@ -222,7 +225,10 @@ class Job:
         return not self.awaits_reply and self.phase not in (Phase.CONNECTING, Phase.WAITING_FOR_ACK)
 
     def abort(self, outcome: Outcome, detail: str = "") -> None:
-        """End the job with a failure. An export ignores this once it has granted the takeover."""
+        """End the migration with a failure.
+
+        Does nothing on a source node that has already allowed the target to take over the slots.
+        """
         self.end(outcome, detail)
 
     def end(self, outcome: Outcome, detail: str = "") -> None:
@@ -234,7 +240,10 @@ class Job:
         self._wind_up()
 
     def _wind_up(self) -> None:
-        """Ask for the deletion of keys that this node must not keep, and close the job now or after that."""
+        """Clean up after the migration: ask the server to delete any keys that this node must not keep.
+
+        The migration is marked as ended either at once or after that deletion.
+        """
         raise NotImplementedError
 
     def close(self) -> None:
@@ -267,10 +276,10 @@ class Tracked(Job):
         self.is_announced = True
 
     def review(self) -> None:
-        """Do nothing: the primary decides how the job ends."""
+        """Ignore changes of slot ownership: this node only records the migration, and does not run it."""
 
     def abort(self, outcome: Outcome, detail: str = "") -> None:
-        """Do nothing: the primary decides how the job ends."""
+        """Ignore the request to abort: this node only records the migration, and does not run it."""
 
     def _wind_up(self) -> None:
         if self.outcome in (Outcome.PROMOTED, Outcome.RESTARTED):

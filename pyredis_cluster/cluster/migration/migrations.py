@@ -54,12 +54,15 @@ class Migrations(ABC):
 
     @property
     def needs_ticks(self) -> bool:
-        """Whether the timer must keep running, for timeouts, heartbeats or retries."""
+        """Whether any migration needs the periodic timer, for timeouts, heartbeats or retries."""
         return any(job.phase is not Phase.TRACKING for job in self.jobs)
 
     @property
     def announced(self) -> list[Job]:
-        """The unfinished migrations whose start was sent to replicas. No others have transferred keys yet."""
+        """The unfinished migrations whose start was announced to the replicas.
+
+        A migration transfers no keys before that announcement.
+        """
         return [job for job in self.unfinished if job.is_announced]
 
     def hidden_slots(self) -> frozenset[int]:
@@ -96,7 +99,7 @@ class Migrations(ABC):
                 job.end(outcome, detail)
 
     def tick(self) -> None:
-        """Log and remove the jobs that have ended and have no pending effects."""
+        """Log and remove the migrations that have ended and left no work for the server to do."""
         for job in [job for job in self.jobs if job.phase is Phase.ENDED and not job.effects]:
             self.jobs.remove(job)
             job.slots = frozenset()  # saves memory while the job stays in the log
@@ -121,7 +124,10 @@ class Migrations(ABC):
 
     @abstractmethod
     def accept(self, words: Sequence[bytes]) -> Job | None:
-        """Act on a client's CLUSTER SYNCSLOTS. Returns the job that it opens, if any. Raises CommandError."""
+        """Handle a client's CLUSTER SYNCSLOTS with the arguments `words`.
+
+        Returns the migration that the request starts, if any. Raises CommandError.
+        """
 
     @abstractmethod
     def obey(self, words: Sequence[bytes]) -> None:

@@ -156,7 +156,10 @@ class RedisMigrations(Migrations):
         task.error = f"Cancelled due to {cause} (state: failed, rdb_channel_state: {channel})"
 
     def _make_room(self, cause: str, refusal: str) -> None:
-        """Drop a failed task in favour of a new one. Raises CommandError if a task is running."""
+        """Prepare for a new migration: if the current one has failed, cancel it with the reason `cause`.
+
+        Raises CommandError with the text `refusal` if a migration is still running.
+        """
         if (task := self._current) is not None:
             if task.job.outcome is None:
                 raise CommandError(refusal)
@@ -166,7 +169,7 @@ class RedisMigrations(Migrations):
     def _shorten_log(self) -> None:
         del self._tasks[self.limits().log_length + self.task_count :]
 
-    # Commands of administrators
+    # Methods for CLUSTER MIGRATION, which administrators send
 
     def start(self, words: Sequence[bytes]) -> list[str]:
         ranges = parse_ranges(words)
@@ -264,7 +267,7 @@ class RedisMigrations(Migrations):
         state, channel = _STATES[job.last_phase]
         return f"{text} (state: {state}, rdb_channel_state: {channel})"
 
-    # Commands of other nodes
+    # Methods for CLUSTER SYNCSLOTS from the other node of a migration
 
     def accept(self, words: Sequence[bytes]) -> Job:
         if words[0].upper() != b"EXPORT":
@@ -282,10 +285,11 @@ class RedisMigrations(Migrations):
         self._tasks.insert(0, _Task(job, job.created_ms))
         return job
 
-    # Replicas and snapshots
+    # Methods that pass the state of migrations to and from the replication stream and snapshots
 
     def obey(self, words: Sequence[bytes]) -> None:
-        # A real primary also passes on the sizes of slots, which mean nothing here.
+        # Only SYNCSLOTS CONF ASM-TASK, the state of a migration, is needed. A real Redis primary also sends
+        # the sizes of slots, which are ignored.
         if [word.upper() for word in words[:-1]] == [b"CONF", b"ASM-TASK"]:
             self._follow(words[-1])
 

@@ -96,7 +96,7 @@ class ValkeyMigrations(Migrations):
         for name in [name for name, job in self._log.items() if job.phase is Phase.ENDED][:excess]:
             del self._log[name]
 
-    # Commands of administrators
+    # Methods for the commands with which administrators start, cancel and list migrations
 
     def start(self, words: Sequence[bytes]) -> list[str]:
         self._check_node()
@@ -215,7 +215,7 @@ class ValkeyMigrations(Migrations):
         peer, owner = ("source", "source node") if job.is_import else ("target", "myself")
         return _MESSAGES.get(job.outcome, "").format(detail=job.detail, peer=peer, owner=owner)
 
-    # Commands of other nodes
+    # Methods for CLUSTER SYNCSLOTS from the other node of a migration
 
     def accept(self, words: Sequence[bytes]) -> Job | None:
         message = words[0].upper().decode("latin-1")
@@ -227,7 +227,8 @@ class ValkeyMigrations(Migrations):
             )
         if message == "FINISH":
             _parse_finish(words)
-            # Only the primary may end a job: a client could leave half of a slot's keys visible.
+            # Refuse SYNCSLOTS FINISH from clients; only this node's primary may send it. Ending an import
+            # early could make the keys of a partly imported slot visible.
             raise CommandError("ERR No such slot migration job")
         if message != "CAPA":
             raise SYNTAX_ERROR
@@ -244,10 +245,10 @@ class ValkeyMigrations(Migrations):
         return self._add(job)
 
     def _parse_establish(self, words: Sequence[bytes], *, is_checked: bool) -> tuple[str, str, Ranges]:
-        """The source, name and slots in SYNCSLOTS ESTABLISH. Raises CommandError.
+        """Parse SYNCSLOTS ESTABLISH into the source node's id, the migration's name and the slot ranges.
 
-        They are only compared with this node's tables if `is_checked`: a replica may have other tables than
-        its primary had.
+        With `is_checked`, also validate them against the known nodes and slot owners. Replicas skip that,
+        since their view of the cluster may differ from their primary's. Raises CommandError.
         """
         rest = deque(words[1:])
         names: dict[bytes, str] = {}
@@ -273,10 +274,11 @@ class ValkeyMigrations(Migrations):
         if node is self._state.myself:
             raise CommandError("ERR Source node is target node itself")
 
-    # Replicas and snapshots
+    # Methods that pass the state of migrations to and from the replication stream and snapshots
 
     def obey(self, words: Sequence[bytes]) -> None:
-        # A real primary also passes on the other messages of its source, which mean nothing here.
+        # Only SYNCSLOTS ESTABLISH and FINISH are needed. A real Valkey primary also forwards the other
+        # SYNCSLOTS messages of the migration's source node, which are ignored.
         if words[0].upper() == b"ESTABLISH":
             _, name, ranges = self._parse_establish(words, is_checked=False)
             self._track(name, ranges, is_import=True)

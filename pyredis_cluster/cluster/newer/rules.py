@@ -27,11 +27,15 @@ class NewerRules:
     def after_gossip(self, sender: KnownNode, header: Header, extensions: Extensions) -> None:
         """Handle newer extensions and shard changes in a PING, PONG or MEET, after the usual processing."""
         handle_extensions(self._state, sender, extensions.newer)
-        # Without a shard id in the message, the stored one may be outdated.
+        # Act on the sender's shard only if the message has a shard id: the stored id may be outdated.
         if self._state.settings.is_valkey and extensions.shard_id:
             follow_shard(self._state, sender, header)
 
     def slots_taken(self, owner: KnownNode, taken: int) -> None:
-        """In Valkey, end migrations of the slots `taken` (bits) if `owner` is outside their source shard."""
+        """Called when `owner` takes over the slots in the bitmap `taken`.
+
+        In Valkey, this clears the migrating or importing state of each of these slots, unless `owner` belongs
+        to the shard that the slot is being moved from.
+        """
         if self._state.settings.is_valkey:
             end_marks(self._state, owner, taken)
