@@ -225,8 +225,8 @@ def call(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
     for value, lru in touched:
         value.lru = lru
     blocked = session.blocked
-    # The client is blocked, but not by waiting for keys. If it waits for MIGRATE or a slow script,
-    # `LaterReply` counts the whole time at the end.
+    # Record no time yet for a client that is blocked by something other than keys. If it waits for MIGRATE or
+    # a slow script, `LaterReply` records the total time when the command ends.
     is_timed_later = blocked is not None and not blocked.places
     server.account(session, entry, argv, 0 if is_timed_later else elapsed_ns)
     if server.keyspace.unsettled:
@@ -237,9 +237,10 @@ def call(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
 
 
 def call_nested(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
-    """Run a request of a script or transaction as `call` does, but count its time as nested.
+    """Run a request inside a script or transaction, without checks, and return its reply.
 
-    The caller propagates the changes after the last request.
+    Its time is recorded separately, so that the server's total does not count it twice with that of EVAL or
+    EXEC. The caller propagates the changes after the last request.
     """
     before_ns = entry.elapsed_ns
     reply = call(session, entry, argv)
@@ -466,7 +467,10 @@ def _redirection_in_slot(
 
 
 def is_imported(session: Session, entry: Entry, key: bytes) -> bool:
-    """Whether a command that needs no ASKING (RESTORE-ASKING) may write `key`, whose slot is not served."""
+    """Whether a command that implies ASKING (RESTORE-ASKING) may write `key` without being redirected.
+
+    Used for slots that this node does not serve normally, such as one that it is importing.
+    """
     cluster = session.server.cluster
     assert cluster is not None
     return cluster.redirection(session, entry.command.name, key_slot(key), [key], writes=True) is None

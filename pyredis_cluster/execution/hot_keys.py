@@ -44,7 +44,11 @@ class Metric:
         self.by_key: Counter[bytes] = Counter()
 
     def add(self, amount: int, keys: list[bytes], *, is_selected: bool, is_sampled: bool) -> None:
-        """Count a command, whose keys get equal shares of `amount`. Amortised O(keys)."""
+        """Add a command's time or bytes (`amount`) to the totals. Amortised O(keys).
+
+        `is_selected` means that it used a slot chosen with HOTKEYS START. If `is_sampled`, the amount is also
+        divided equally among its `keys`.
+        """
         self.all += amount
         if is_selected:
             self.selected += amount
@@ -57,7 +61,7 @@ class Metric:
 
 
 class HotKeys:
-    """One period of tracking, which begins when this object is created."""
+    """Measures the execution time and traffic per key for one HOTKEYS START, beginning when it is created."""
 
     def __init__(self, server: ServerState, options: Options) -> None:
         self._server = server

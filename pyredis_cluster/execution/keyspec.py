@@ -177,7 +177,10 @@ def legacy_range(specs: tuple[KeySpec, ...]) -> tuple[int, int, int]:
 
 
 def are_movable(specs: tuple[KeySpec, ...]) -> bool:
-    """Whether `legacy_range` misses some keys, so that clients need COMMAND GETKEYS."""
+    """Whether a fixed first key, last key and step cannot describe all keys (the flag `movablekeys`).
+
+    Clients then need COMMAND GETKEYS to find the keys.
+    """
     if any(INCOMPLETE in spec.flags for spec in specs):
         return True
     if len(specs) == 1 and isinstance(specs[0], KeyRange):

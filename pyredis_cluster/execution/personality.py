@@ -43,7 +43,8 @@ def _as_of(command: Command, of: Version) -> Command | None:
     )
     if command.name.endswith("|help") and of < _HELP_IS_WRITTEN_SO and command.handler is not None:
         found = replace(found, handler=_with_former_help(command.handler))
-    # Newest first, so that an older difference overrides a newer one.
+    # `command.former` lists how the command differed in older versions. Apply the newest difference first, so
+    # that an older one overrides it.
     for former in sorted(command.former, key=lambda each: each.until, reverse=True):
         if of < former.until:
             found = _changed(found, former)

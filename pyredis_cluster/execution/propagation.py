@@ -242,7 +242,10 @@ class Propagation:
         return len(self._effects)
 
     def for_replicas(self) -> list[Request]:
-        """The commands that the next `flush` adds for replicas, except SELECT."""
+        """The commands collected since the last `flush` that replicas will receive.
+
+        Includes MULTI and EXEC if several commands were collected, but no SELECT.
+        """
         requests = [argv for _, argv in self._effects if type(argv) is not ForFile]
         return [[b"MULTI"], *requests, [b"EXEC"]] if self.has_several else requests
 
@@ -289,7 +292,7 @@ class Propagation:
             self.record(_NO_DATABASE, [b"EXEC"])
 
     def record(self, database: int, argv: Request) -> None:
-        """Add one command to the batch."""
+        """Queue a command for the replicas and the AOF, after a SELECT if the database changes."""
         self.unlike_requests += 1
         if database != self.db.index and database != _NO_DATABASE:
             self.batch.append(Select(database))
@@ -297,11 +300,11 @@ class Propagation:
         self.batch.append(argv)
 
     def fold(self, start: int, unlike_requests: int, requests: list[Request], wire: bytes) -> None:
-        """Replace the batch items from `start` on by `wire`, the bytes in which `requests` were received.
+        """Propagate `requests` as `wire`, the bytes in which they arrived, to avoid encoding them again.
 
-        This saves encoding the requests again. Nothing is replaced if the items are not exactly the requests.
-        That is so if their number differs, or if the attribute `unlike_requests` has changed: it counts added
-        commands that may differ from what a client has sent. The argument is its value before the requests.
+        Replaces the items of `self.batch` from index `start` on, but only if they are exactly `requests`:
+        their number must match, and no command may have been added or rewritten. To detect that, pass the
+        value that the counter `self.unlike_requests` had before the requests ran.
         """
         batch = self.batch
         if len(batch) - start == len(requests) and self.unlike_requests == unlike_requests:

@@ -432,8 +432,9 @@ class ServerState:
             elapsed_ns = 0
         blocked = session.blocked
         if blocked is not None and blocked.places:
-            # The last call now waits for keys. It is counted when the wait is over, by `Session.unblock` or
-            # `gate.call_again`. Add 1 only because `Session.become_blocked` has subtracted 1.
+            # The last call is blocked on keys, so its statistics are recorded when the wait ends (by
+            # `Session.unblock` or `gate.call_again`). `Session.become_blocked` has already subtracted it from
+            # `entry.calls`. Add it back, or it would be left out twice.
             blocked.elapsed_ns = elapsed_ns // calls
             entry.calls += 1
             if calls == 1:

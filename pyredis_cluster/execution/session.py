@@ -361,7 +361,10 @@ class Session:
             propagation.writers[self] = None
 
     def output_paused(self, argv: Request, reply: Reply) -> None:
-        """Called with the reply that has made the output of a batch exceed OUTPUT_PAUSE_BYTES."""
+        """Called when `reply` makes the output of pipelined requests exceed OUTPUT_PAUSE_BYTES.
+
+        Does nothing by default. Valkey sessions override it to log large replies.
+        """
 
     def _postpone(self, requests: list[Request]) -> None:
         if not self.is_closing:
@@ -478,8 +481,8 @@ class Session:
     def become_blocked(self, blocked: Blocked) -> None:
         """Block the session: its next requests wait until `unblock`."""
         self.blocked = blocked
-        # The caller is about to count this call, but it must only be counted when the wait is over. So
-        # subtract it here.
+        # A blocked command counts in INFO commandstats only when its wait ends. The caller is about to
+        # increment the command's call count, so subtract 1 to cancel that.
         blocked.entry.calls -= 1
         self.set_gate(gate.GATE_BLOCKED, True)
 

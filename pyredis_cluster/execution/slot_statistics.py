@@ -24,7 +24,10 @@ _MULTI_BYTES = len(encode_request(b"MULTI"))
 
 
 class SlotStatistics:
-    """The counters of one node. While they are off, requests do not reach this class."""
+    """The execution time and traffic of each slot of one node, for CLUSTER SLOT-STATS.
+
+    Requests are only measured while `cluster-slot-stats-enabled` is on.
+    """
 
     def __init__(self, server: ServerState) -> None:
         self._server = server

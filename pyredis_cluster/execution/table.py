@@ -70,7 +70,10 @@ class Entry:
         self.latency_counts = self.histogram if on else Counts(int)
 
     def nest(self, elapsed_ns: int) -> None:
-        """Count `elapsed_ns`, which is already recorded, as time inside a script or transaction instead."""
+        """Mark `elapsed_ns` of this command's recorded time as spent inside a script or transaction.
+
+        The server's total leaves such time out, because the time of EVAL or EXEC already includes it.
+        """
         self.elapsed_ns -= elapsed_ns
         self.nested_ns += elapsed_ns
 
@@ -187,7 +190,10 @@ class CommandTable:
         return entry
 
     def direct_subcommand(self, argv: list[bytes]) -> Entry | None:
-        """The entry of a valid request for one of the few subcommands that can run without `gate.py`."""
+        """The table entry if `argv` is CLUSTER SETSLOT or GETKEYSINSLOT with a valid arity, else None.
+
+        These subcommands may skip the slow checks of `gate.py`, because resharding sends them for each slot.
+        """
         entry = self.find(argv)
         if entry is None or entry.command.name not in _DIRECT_SUBCOMMANDS:
             return None

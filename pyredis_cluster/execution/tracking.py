@@ -173,7 +173,8 @@ class Tracking:
         for prefix, state in self.prefixes.items():
             if key.startswith(prefix):
                 if not state.changed:
-                    # This makes the server call `ServerState.flush_outboxes`, which calls `broadcast`.
+                    # Schedule a flush of the output, which also sends the invalidation messages to clients in
+                    # BCAST mode (`ServerState.flush_outboxes` calls `broadcast`).
                     next(iter(state.sessions)).wake()
                 state.changed[key] = None if event_class & (NOTIFY_EXPIRED | NOTIFY_EVICTED) else self.running
         if key in self.readers:

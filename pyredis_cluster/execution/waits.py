@@ -55,7 +55,10 @@ class Waits:
         return count if is_enough else self.block(session, wish, timeout_ms, count)
 
     def block(self, session: Session, wish: Wish, timeout_ms: int, timeout_reply: Reply) -> Reply:
-        """Block a client until enough replicas have the changes. Returns the same as `Call.block`."""
+        """Block a client until enough replicas have its changes, or the timeout ends.
+
+        Returns NO_REPLY, or `timeout_reply` if the client may not block (inside MULTI or a script).
+        """
         server = self._server
         reply = server.blocking.block(session, session.call.db, [], timeout_ms, timeout_reply)
         if reply is NO_REPLY and session.blocked is not None:

@@ -207,7 +207,10 @@ class Database:
             keyspace.observer(self, key, NOTIFY_EXPIRED, b"expired")
 
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
-        """Return True: nothing is left to do, because fields only expire in a `TimedDatabase`."""
+        """Hook for deleting expired hash fields. Returns whether all of them were deleted.
+
+        Here it does nothing and returns True: fields only expire in the subclass `TimedDatabase`.
+        """
         return True
 
     def add(self, key: bytes, value: Value) -> None:
@@ -268,7 +271,7 @@ class Database:
             heappush(deadlines, (when_ms, key))
 
     def _rebuild_deadlines(self) -> None:
-        """Drop the entries of `deadlines` whose keys were deleted or have another time now."""
+        """Rebuild the heap of expiry times, dropping entries for deleted keys and changed times."""
         chores, outdated = self.keyspace.chores, self.deadlines
         if chores is None or len(outdated) < MANY_KEYS:
             self.deadlines = [(due_ms, key) for key, due_ms in self.expires.items()]

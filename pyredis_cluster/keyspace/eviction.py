@@ -114,7 +114,8 @@ class Evictor:
         deadlines = db.deadlines
         size = len(deadlines)
         if size < len(expires):
-            # The heap is being rebuilt, and has only the newest keys so far, or none. Take the oldest.
+            # The heap of expiry times is incomplete while it is being rebuilt, so don't sample from it. Take
+            # the keys that were the first to get an expiry time.
             return list(islice(expires, count))
         picks = [deadlines[int(random() * size)] for _ in range(2 * count)]
         # `deadlines` also has outdated entries. If all picks are outdated, take any keys with an expiry time:

@@ -73,7 +73,10 @@ class TimedDatabase(Database):
         value.start_expiring(self.keyspace.limits)
 
     def follow(self, key: bytes, value: TimedHash) -> None:
-        """Expire the fields of `value` from now on. Call this also after a field has got an earlier time."""
+        """Schedule the hash at `key` for the expiry cycle, at the time when its next field expires.
+
+        Call this again whenever a field gets an earlier expiry time.
+        """
         self._start_expiring(value)
         when_ms = value.next_ms()
         if when_ms is not None and when_ms < self.due_ms.get(key, 1 << 63):

@@ -54,7 +54,7 @@ class Polygon(Area):
         return Area.score_ranges(self)
 
     def _contains(self, longitude: float, latitude: float) -> bool:
-        """Whether a line from the point to the east crosses an odd number of edges."""
+        """Whether the point is inside the polygon: a ray going east crosses an odd number of edges."""
         crossings = 0
         last_x, last_y = self.vertices[-1]
         for x, y in self.vertices:

@@ -58,10 +58,10 @@ def search(index: SortedSet, area: Area, limit: int | None = None) -> list[Found
 
 @lru_cache(256)
 def _places(area: Area, is_narrow: bool) -> tuple[Window, list[tuple[float, float]]]:
-    """The rows and columns of `area`, and the score ranges (first, end) of the cells that overlap it.
+    """The bounding box of `area` in the geohash grid, and the score ranges (first, end) to search.
 
-    With `is_narrow`, parts of these cells that lie outside those rows and columns are left out. Searches
-    around the same place are frequent, so the result is cached.
+    The ranges are the grid cells that overlap the area. With `is_narrow`, parts of cells outside the box are
+    left out. Searches around the same place are frequent, so the result is cached.
     """
     window = Window.around(area)
     ranges = area.score_ranges()

@@ -58,7 +58,10 @@ class HiddenSlots:
 
 
 def hide_slots(keyspace: Keyspace, slots: frozenset[int]) -> None:
-    """Hide exactly these slots from now on."""
+    """Set the slots that are being imported, whose keys are not listed, counted, expired or evicted.
+
+    Slots that were hidden before and are not in `slots` become visible again.
+    """
     if keyspace.hidden is not None:
         keyspace.hidden.resume_expiry()
     keyspace.hidden = HiddenSlots(slots) if slots else None

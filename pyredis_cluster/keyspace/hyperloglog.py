@@ -103,9 +103,9 @@ def is_sparse(data: bytes | bytearray) -> bool:
 
 
 def hash_one(element: bytes) -> int:
-    """The lowest 24 bits of the hash of `element`. They are also stored in `hashes`.
+    """Return the lowest 24 bits of the hash of `element`, and cache them in the module's dict `hashes`.
 
-    `element` must have at most `MOST_CACHED_BYTES`.
+    `element` must be at most `MOST_CACHED_BYTES` long.
     """
     if len(hashes) > _MOST_HASHES:
         hashes.clear()
@@ -114,7 +114,7 @@ def hash_one(element: bytes) -> int:
 
 
 def hash_all(elements: list[bytes]) -> Sequence[int]:
-    """The lowest 24 bits of the hash of each element. Those of short elements are also stored in `hashes`."""
+    """Return the lowest 24 bits of the hash of each element, and cache the results for short elements."""
     found = murmur.low_hashes(elements)
     if len(hashes) > _MOST_HASHES:
         hashes.clear()
@@ -441,8 +441,8 @@ def _merge_runs(data: bytearray, values: bytes, most_bytes: int) -> None:
             return
         place = _find_run(data, register, at, first)
         if place[0] == at:
-            # `_raise_run` also needs the previous run. A search that began at this run does not know it, so
-            # search again from the start.
+            # Updating a run of registers may merge it with the previous run. The search began at this run and
+            # did not see the previous one, so search again from the start.
             place = _find_run(data, register)
         # Begin the next search at the run before this one, since nothing before that run will change.
         at, first = _HEADER_BYTES, 0
@@ -478,7 +478,7 @@ def count_registers(values: bytes) -> int:
 
 
 def _histogram(planes: list[bytes]) -> list[int]:
-    """How many registers have each value from 0 to 63. `planes` are the four strings from `_planes`."""
+    """How many registers have each value from 0 to 63. `planes` together hold one byte per register."""
     counts = [0] * 64
     left = REGISTERS
     for value in range(64):

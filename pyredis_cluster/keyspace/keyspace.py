@@ -136,9 +136,10 @@ class Keyspace:
 
     @property
     def drops_fields_before_ms(self) -> int:
-        """Fields of hashes that have expired at this time are dropped when they are loaded; 0 keeps all.
+        """The cutoff time for dropping expired hash fields when RDB data is loaded; 0 keeps all fields.
 
-        A server that expires fields keeps them, so that its replicas get an HDEL when it deletes them.
+        It is the current time if the emulated version has no field expiry. Other versions load all fields and
+        expire them later, so that their replicas get an HDEL.
         """
         return 0 if self.databases[0].expires_fields else self.now_ms
 

@@ -48,6 +48,10 @@ class EncodingLimits:
         return Producers(self.stream_idmp_duration, self.stream_idmp_maxsize)
 
     def set_list_fill(self, fill: int) -> None:
-        """Set `list_max_listpack_size`, to a `ListFill` if DEBUG has changed `list_plain_bytes`."""
+        """Set `list-max-listpack-size` to `fill`.
+
+        If DEBUG QUICKLIST-PACKED-THRESHOLD has changed the size from which an element gets its own node, the
+        value is stored as a `ListFill`, an integer that also carries that size.
+        """
         is_default = self.list_plain_bytes == DEFAULT_PLAIN_BYTES
         self.list_max_listpack_size = fill if is_default else ListFill(fill, self.list_plain_bytes)

@@ -75,7 +75,10 @@ def low_hashes(elements: list[bytes]) -> Sequence[int]:
 
 
 class _Lanes(NamedTuple):
-    """Constants for hashing elements of one length: integers with the same content in each lane."""
+    """Constants for hashing many elements of equal length at once, packed into one large integer.
+
+    Each element has its own range of bits (a lane). Masks and the initial hash are repeated in every lane.
+    """
 
     gap: bytes
     """The bytes between two elements that make the lanes long enough."""

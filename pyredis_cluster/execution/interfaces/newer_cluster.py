@@ -31,10 +31,10 @@ class NewerCluster(Cluster, Protocol):
         """The ranges (first, last) of the slots of this node, or of its primary; ascending."""
 
     def check_slot_change(self, change: SlotChange) -> None:
-        """Raise the CommandError that `change_slot` would raise."""
+        """Raise CommandError if this CLUSTER SETSLOT request cannot be applied. Changes nothing."""
 
     def change_slot(self, change: SlotChange) -> None:
-        """Mark or assign a slot, also on a replica. Raises CommandError without having changed anything."""
+        """Apply CLUSTER SETSLOT, even on a replica. Raises CommandError without having changed anything."""
 
     def count_sharing_replicas(self) -> int:
         """The number of online replicas that accept SETSLOT from their primary."""

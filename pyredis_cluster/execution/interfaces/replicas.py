@@ -63,7 +63,7 @@ class Replicas(Protocol):
         """Send all replicas a request that this server does not run itself (DEBUG REPLICATE)."""
 
     def disconnect_all(self) -> None:
-        """Disconnect all replicas, so that they connect again and ask which history this server has."""
+        """Disconnect all replicas, so that they reconnect and learn this server's current replication id."""
 
     def role_changed(self) -> None:
         """Called when this server has become a primary or a replica. Its own replicas stay connected."""

@@ -68,7 +68,10 @@ class ReplicationRoles(Protocol):
         """Become a replica of the server at this address. Serve the old data until the new data arrives."""
 
     def stop_following(self) -> None:
-        """Become a primary that continues the same history. Does nothing on a primary."""
+        """Promote this replica to a primary (REPLICAOF NO ONE). Does nothing on a primary.
+
+        The server keeps its data and its replication offset.
+        """
 
     def resume_from(self, replid: str, offset: int, database: int) -> None:
         """Record that the data belongs to history `replid` up to `offset`. The next sync resumes there.

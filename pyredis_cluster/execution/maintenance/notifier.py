@@ -99,8 +99,9 @@ class Notifier:
         return len(receivers)
 
     def _next_sequence(self) -> int:
-        # Clients ignore a number that any node has sent before, and nodes share no counter. So a number is
-        # the time, followed by three digits of the run id. It stays below 2**53, for JavaScript.
+        # Sequence numbers must be unique across nodes, because clients ignore a notification whose number
+        # they have seen. Nodes share no counter, so use the time in milliseconds, followed by three digits
+        # derived from the run id. The result stays below 2**53, so JavaScript clients can read it exactly.
         self._sequence_ms = max(self._sequence_ms + 1, self._server.keyspace.now_ms)
         return self._sequence_ms * _NUMBERS_PER_MS + int(self._server.run_id, 16) % _NUMBERS_PER_MS
 

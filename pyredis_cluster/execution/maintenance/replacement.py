@@ -27,7 +27,7 @@ _IN_PROGRESS = CommandError("ERR the node is already being replaced")
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """The durations of a replacement. Raises ValueError for impossible ones."""
+    """The write pause and grace period of a simulated server replacement. Raises ValueError if invalid."""
 
     pause_ms: int = 0
     """How long writes wait while the data moves."""
@@ -51,7 +51,11 @@ def begin_replacement(server: ServerState) -> Notifier:
 
 
 def replace_endpoint(server: ServerState, schedule: Schedule, done: Callable[[int], object]) -> None:
-    """Start a replacement. `done` gets the number of connections that were closed. Raises CommandError."""
+    """Simulate replacing a server: send clients MIGRATING, MIGRATED and MOVING, so that they reconnect.
+
+    Old connections that outlast the grace period are closed, and `done` is called with their number. Raises
+    CommandError if a replacement is already running or maintenance notifications are disabled.
+    """
     notifier = begin_replacement(server)
 
     def move_clients() -> None:

@@ -21,7 +21,10 @@ class LargeLog(RequestLog):
         self.directives = (f"commandlog-{subject}-larger-than", f"commandlog-large-{subject}-max-len")
 
     def configure(self) -> None:
-        """Apply the `directives`. A log that is turned off keeps its entries."""
+        """Read this log's size threshold and maximum length from the `commandlog-*` directives.
+
+        A log that is turned off keeps its entries.
+        """
         threshold, self._max_entries = map(self._server.config.integer, self.directives)
         self.threshold = threshold if threshold >= 0 and self._max_entries else INT64_MAX
         if self.threshold != INT64_MAX:

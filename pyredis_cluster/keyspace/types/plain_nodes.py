@@ -20,7 +20,10 @@ class ListFill(int):
     """A `list-max-listpack-size`, together with the length from which elements get plain nodes."""
 
     def __new__(cls, fill: int, plain_bytes: int) -> ListFill:
-        """Combine both limits into an integer that equals `fill`."""
+        """Create an integer equal to `fill` (a `list-max-listpack-size`) that also carries `plain_bytes`.
+
+        List elements of at least `plain_bytes` get a quicklist node of their own.
+        """
         made = super().__new__(cls, fill)
         made.plain_bytes = plain_bytes
         return made
@@ -128,5 +131,8 @@ class PlainQuicklist(Quicklist):
 
 
 def quicklist_for(fill: int) -> Quicklist:
-    """An empty quicklist with the limits of `fill`: a `PlainQuicklist` for a `ListFill`."""
+    """Create an empty quicklist whose nodes are limited by `fill`, a `list-max-listpack-size`.
+
+    If `fill` is a `ListFill`, elements of at least `fill.plain_bytes` each get a node of their own.
+    """
     return PlainQuicklist(fill) if isinstance(fill, ListFill) else Quicklist(fill)

@@ -173,7 +173,10 @@ class StreamNode:
         return self._most_bytes + text_bytes < most_bytes or self.size_bytes + text_bytes < most_bytes
 
     def _estimate_size(self) -> None:
-        """Compute a closer upper limit of the node's size from all strings and ids. O(n), in fast C code."""
+        """Tighten the upper bound of the node's listpack size, without computing the exact size.
+
+        O(n), in fast C code.
+        """
         parts = self._unpacked()
         sequences = self.sequences
         master_ms, master_seq = self.master_id

@@ -185,7 +185,7 @@ class TimedHash(Hash):
         due: list[bytes] = []
         while len(due) != limit and self.has_due_fields(now_ms):
             field = heappop(self._deadlines)[1]
-            # Remove the time, so that another entry for the field counts as outdated.
+            # Remove the field's expiry time, so that a duplicate in the heap of deadlines is skipped.
             del self.times[field]
             due.append(field)
         return due
@@ -206,10 +206,10 @@ class TimedHash(Hash):
         return seen
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
-        """Continue a scan at `cursor`, as `Hash.scan` does.
+        """One step of HSCAN: the next cursor (0 at the end), and about `count` fields.
 
-        A hash and its copy without expired fields accept each other's cursors, because a scan may begin with
-        one and end with the other.
+        A hash and its copy without expired fields (`without_due_fields`) accept each other's cursors, because
+        a scan may begin with one and end with the other.
         """
         if self._whole_index is None:
             return super().scan(cursor, count)

@@ -89,9 +89,10 @@ class VectorSet(Value):
     def nearest(
         self, query: Sequence[float], count: int, accepts: Callable[[bytes], bool] | None
     ) -> list[tuple[bytes, float]]:
-        """The `count` nearest elements with their distances; the older one first in a tie. O(n * dimension).
+        """The names and distances of the `count` elements nearest to `query`. O(n * dimension).
 
-        With `accepts`, only elements that have attributes for which it is true.
+        In a tie, the older element comes first. If `accepts` is given, it filters the elements by their JSON
+        attributes, and elements without attributes are skipped.
         """
         distance, attributes = (
             self.quantization.distance_from(self.quantization.encode(query)),
@@ -105,7 +106,10 @@ class VectorSet(Value):
         return heapq.nsmallest(count, found, key=lambda each: math.inf if math.isnan(each[1]) else each[1])
 
     def build_graph(self) -> Iterator[None]:
-        """Bring the graph up to date in small steps. The set must not change between them."""
+        """Build the HNSW graph that links similar vectors, unless it is up to date.
+
+        Yields after each small step. The set must not change until the last one.
+        """
         if not self._layers:
             vectors = (self.quantization.decode(self.vectors[name]) for name in self.names)
             self._layers = yield from build_layers(vectors, self.max_links)
@@ -117,7 +121,10 @@ class VectorSet(Value):
         return [layer[position] for layer in self._layers if position in layer]
 
     def digest_parts(self) -> Iterator[list[bytes]]:
-        """The sequences that make up the digest. Their order does not matter."""
+        """Yield the data that DEBUG DIGEST hashes: the set's size and dimension, then a list per element.
+
+        The order of the lists does not affect the digest.
+        """
         yield [b"%d" % len(self), b"%d" % self.quantization.dimension]
         for name, vector in self.vectors.items():
             attributes = self.attributes.get(name)

@@ -48,7 +48,7 @@ def _end_of_value(text: bytes, at: int) -> int:
 
 
 def _value(text: bytes, at: int, depth: int) -> tuple[Operand, int]:
-    """The value at an offset, and the offset after it."""
+    """Parse the JSON scalar or array at offset `at`. Returns it and the offset after it."""
     if depth < _MAX_DEPTH and (separator := _ARRAY_START.match(text, at)):
         items = []
         while not separator[1]:

@@ -10,7 +10,7 @@ from pyredis_cluster.keyspace.vectors import float32
 
 
 class Projection(NamedTuple):
-    """A matrix with `input_dimension` columns, row by row."""
+    """The matrix that reduces vectors of `input_dimension` components (VADD REDUCE), stored row by row."""
 
     input_dimension: int
     matrix: Sequence[float]

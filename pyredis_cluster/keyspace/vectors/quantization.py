@@ -20,7 +20,7 @@ _INT8_MAX: Final = 127
 
 
 class Vector(NamedTuple):
-    """A stored vector."""
+    """A vector as a vector set stores it: scaled to length 1 and encoded, with the factors to restore it."""
 
     data: bytes
     norm: float
@@ -46,7 +46,10 @@ class Quantization(ABC):
         return self.vector(data, norm, peak)
 
     def vector(self, data: bytes, norm: float, peak: float) -> Vector:
-        """The vector with these parts. `data` must have `size_bytes` bytes."""
+        """Create a `Vector` from already encoded components, `data`, which must be `size_bytes` long.
+
+        `norm` is the original vector's length. `peak` is the value that 127 stands for in Q8, otherwise 0.
+        """
         return Vector(data, norm, peak, math.hypot(*self._unpack(data)) ** 2)
 
     def _dot_with(self, query: Vector) -> Callable[[Vector], float]:
@@ -59,7 +62,7 @@ class Quantization(ABC):
     @property
     @abstractmethod
     def size_bytes(self) -> int:
-        """The length of `Vector.data`."""
+        """The number of bytes that the encoded components of one vector take."""
 
     @abstractmethod
     def decode(self, vector: Vector) -> Sequence[float]:
@@ -71,11 +74,14 @@ class Quantization(ABC):
 
     @abstractmethod
     def _pack(self, unit: Sequence[float]) -> tuple[bytes, float]:
-        """The `data` and `peak` for a vector of length 1."""
+        """Encode the components of a vector of length 1.
+
+        Returns the bytes and a scale: for Q8 the largest absolute component, otherwise 0.
+        """
 
     @abstractmethod
     def _unpack(self, data: bytes) -> Sequence[float]:
-        """The numbers in `data`."""
+        """Decode the stored components of a vector, without scaling them back to their original size."""
 
 
 class Float32(Quantization):
