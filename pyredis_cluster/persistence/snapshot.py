@@ -141,8 +141,8 @@ class Snapshot:
                 self._large.hurry()
             return
         unsaved = db.unsaved
-        # After RENAME or MOVE, `unsaved` does not have this value under this key. The value was written
-        # before the key was renamed or moved, so there is nothing to do.
+        # Skip values that the snapshot has already written, or that were created after it began. A value that
+        # got this key by RENAME or MOVE was written before that command changed it.
         if unsaved is None or unsaved.get(key) is not value:
             return
         unsaved[key] = None
@@ -174,8 +174,8 @@ class Snapshot:
             # Mark the key as written. Removing it would break the loop, which iterates over the dict.
             unsaved[key] = None
             if value.__class__ is not String and len(value) >= _LARGE:
-                # Set `_large` before yielding, so that `_preserve` notices if this value is to be changed
-                # meanwhile.
+                # Record the large value as being written before yielding. If a command is about to change it
+                # during the yield, `_preserve` can then encode the rest of it first.
                 self._large = _Large(value, self._form.entry_pieces(key, value, expires(key)))
                 if pieces:
                     yield pieces

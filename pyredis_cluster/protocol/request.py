@@ -348,7 +348,8 @@ class RequestParser:
 
     def _speculate(self, data: bytes) -> list[Request] | None:
         """Parse `data` with hiredis. Returns None unless `data` consists of complete requests only."""
-        # These bytes are usually absent. Then `in` takes almost no time: for an integer, it uses memchr.
+        # Look for bytes such as `+`, which begin RESP types that hiredis accepts but requests must not
+        # contain. They are usually absent, and the search is cheap: `int in bytes` uses memchr.
         is_plain = not (
             _PLUS in data
             or _EQUALS in data
@@ -370,8 +371,8 @@ class RequestParser:
             requests = list(iter(reader.gets, _INCOMPLETE))
             b"".join(reduce(iadd, requests, []))
             if is_plain or (set(map(type, requests)) == _LISTS and _is_canonical(data, requests)):
-                # `requests` ends before the first empty request, because that is equal to _INCOMPLETE. If
-                # hiredis then still has data, some requests are missing, and the result must not be used.
+                # Reading stops at an empty request (`*0`), because it equals the marker for incomplete data.
+                # If hiredis still has data, later requests were missed, so discard the result.
                 is_read = not reader.has_data()
                 reader.feed(b"*0\r\n")
                 last = reader.gets()

@@ -10,7 +10,7 @@ from typing import Any
 
 SLOT_COUNT = 16384
 _SLOT_MASK = SLOT_COUNT - 1
-# An integer, because `bytes in bytes` is seven times slower than `int in bytes`.
+# The `{` of a hash tag as an integer, because `int in bytes` is seven times faster than `bytes in bytes`.
 _OPENING_BRACE = ord("{")
 
 

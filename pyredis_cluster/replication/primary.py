@@ -245,9 +245,10 @@ class SyncSettings:
 
 
 def ready_to_sync(replicas: Iterable[Replica], settings: SyncSettings, now_ms: int) -> list[Replica]:
-    """All replicas that wait for a snapshot, if one for all of them should begin now; else none.
+    """The replicas that wait for a full sync if their shared snapshot should start now, else an empty list.
 
     A diskless sync first waits for more replicas to arrive.
+
     Source: shouldStartChildReplication.
     """
     waiting = [replica for replica in replicas if replica.state is ReplicaState.WAIT_BGSAVE_START]

@@ -274,7 +274,10 @@ class ReplicaSide:
         self._reconnect("", now_s)
 
     def reset(self, now_s: int) -> None:
-        """Disconnect and start again, because the server could not carry out a request in `out`."""
+        """Drop all pending actions and disconnect, so that replication starts again.
+
+        Called when the server has failed to carry out an action that this state machine requested.
+        """
         self.out.clear()
         if self.state is LinkState.CONNECTED:
             self.stream_broken(now_s)
@@ -386,7 +389,7 @@ class ReplicaSide:
         position, handshake = self.position, self._handshake
         assert handshake is not None
         if position is None:
-            # The reply is wrong: without data to continue from, this replica has asked for a full sync.
+            # +CONTINUE is invalid here: this replica has no offset to resume from and asked for a full sync.
             self._log("Unexpected reply to PSYNC from master: +CONTINUE", is_warning=True)
             self._give_up()
             return

@@ -94,8 +94,8 @@ class Transfer:
             self.rest = data[end + MARK_BYTES :]
             self.read_bytes -= len(self.rest)
             return data[:end]
-        # The last bytes may be the beginning of the mark. Hold back one byte more than that, so that the end
-        # of the data is only returned when the whole mark has arrived.
+        # The last 39 bytes may be the start of the 40-byte end mark. Hold back 40, so that the last byte of
+        # the data set is only returned once the whole mark has arrived.
         kept = max(0, len(data) - MARK_BYTES)
         self._held = data[kept:]
         return data[:kept]

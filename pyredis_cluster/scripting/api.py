@@ -126,7 +126,7 @@ class LuaApi:
         return self._converted(reply)
 
     def _refused(self, error: CommandError) -> CommandError:
-        """The reply to a call with wrong arguments."""
+        """The error for invalid arguments of `redis.call`: `error` as the emulated version words it."""
         return self._session.server.worded_error(error)
 
     def _failed(self, values: tuple[Any, ...], failure: Exception) -> CommandError:
@@ -188,7 +188,10 @@ class LuaApi:
             self._raise(OUT_OF_MEMORY)
 
     def check_room(self) -> None:
-        """End the script if it uses memory that is reserved for values from Python."""
+        """End the script with an out-of-memory error if Lua is close to its memory limit.
+
+        The last part of the allowed memory is reserved for values that Python passes to Lua.
+        """
         if self._used_bytes() > self._most_bytes:
             self._end_run(OUT_OF_MEMORY)
 

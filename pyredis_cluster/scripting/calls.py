@@ -123,9 +123,10 @@ class ScriptSession(Session):
         """The commands that may take the fast path; empty if the caller needs key tracking or ACL checks."""
 
     def set_gate(self, bit: int, on: bool) -> None:
-        """Do nothing, because the commands of scripts have checks of their own.
+        """Do nothing, because the commands of scripts are checked separately.
 
-        For other clients, a set `bit` sends requests through the slow checks of `gate.py`.
+        For ordinary clients, this method sets or clears a flag (`bit`) that makes their requests take the
+        slow path, with the additional checks of `gate.py`.
         """
 
     def begin(self, run: ScriptRun, db: Database) -> None:
@@ -225,7 +226,7 @@ class ScriptSession(Session):
             entry.latency_counts[0] += 1
         else:
             entry.latency_counts[elapsed_ns // 1000] += 1
-            # A threshold below 1 ms sets a bit of `server.gate`, and then this path is not taken.
+            # Report slow commands. A slow log threshold below 1 ms disables this fast path altogether.
             if elapsed_ns >= server.slow_ns:
                 server.note_slow(self, argv, elapsed_ns)
         if type(reply) is CommandError:

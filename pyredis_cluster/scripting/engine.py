@@ -108,7 +108,10 @@ class Engine:
         """The script or function that is running or paused."""
 
     def new_interpreter(self, extension: str) -> Interpreter:
-        """An interpreter whose scripts run commands on this server; see `Interpreter` for `extension`."""
+        """Create a Lua interpreter whose scripts run commands on this server.
+
+        `extension` names the Lua file that is run after `sandbox.lua` to set it up, such as `functions.lua`.
+        """
         api = LuaApi(self._session, self.random, self._interrupt, self._end_run)
         return Interpreter(extension, api, constants_of(self._server.config), self._limits)
 
@@ -180,10 +183,11 @@ class Engine:
         return self._completed(result)
 
     def execute_brief(self, call: Call, argv: Request, code: Code, start: Any) -> Reply:
-        """Run a script as `execute` does, but faster. Only for scripts that cannot run for long.
+        """Run a script on the fast path and return its reply. Only for scripts that cannot run for long.
 
-        `start` is the Lua function in `code.starts` for the number of keys in `argv`. The client must have no
-        GATE_ bit set, since nothing is checked here. Raises CommandError.
+        `start` is the Lua function in `code.starts` that runs the script with the number of keys in `argv`.
+        The client's state is not checked, so it must need no special checks (no GATE_ flag may be set).
+        Raises CommandError.
         """
         caller = call.session
         interpreter = code.interpreter
@@ -259,9 +263,10 @@ class Engine:
         return begin() if run.caller.obeys else self._strand.run(begin)
 
     def _end(self, result: Any) -> Reply:
-        """Convert the result of a run to a reply.
+        """End the current script run, and convert its result to a reply.
 
-        Raises CommandError if the script has failed. If this server's own code has, raises that exception.
+        Raises CommandError if the script has failed. If the server's Python code raised an unexpected
+        exception during the script, raises that exception again.
         """
         run, self.run = self.run, None
         assert run is not None

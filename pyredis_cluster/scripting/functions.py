@@ -106,7 +106,8 @@ class Functions:
         functions: dict[bytes, Code] = {}
         for each in registered.values():
             function_name = each[b"name"]
-            # Before Valkey 8.1, `register_function` has already made these two checks.
+            # Refuse invalid and duplicate function names. In Redis, and in Valkey before 8.1,
+            # `redis.register_function` has already refused them.
             if _is_name(function_name) is None:
                 raise CommandError(_BAD_NAME.message.replace(b"Library", b"Function"))
             if function_name in functions:

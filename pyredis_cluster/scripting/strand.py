@@ -79,8 +79,8 @@ class Strand:
 
     def _switch(self, value: Any) -> Any:
         self._caller = getcurrent()
-        # Tell `_serve`, which runs in the greenlet, where to return to. It could also look at `self._caller`,
-        # but then the greenlet and this Strand would refer to each other and never be freed.
+        # The greenlet switches back to its parent when the function ends. If it looked up the caller in this
+        # Strand instead, the two would refer to each other and never be freed.
         self._greenlet.parent = self._caller
         result = self._greenlet.switch(value)
         self._caller = None

@@ -75,7 +75,7 @@ def go_on(state: SentinelState, master: Master) -> None:
 def promoted(state: SentinelState, replica: Replica) -> None:
     """Continue after the selected replica has become a master. From now on the failover cannot be aborted."""
     master = replica.master
-    # With this epoch other sentinels prefer this configuration to theirs.
+    # Give the new configuration the epoch of the failover, so that other sentinels prefer it to their own.
     master.config_epoch = master.failover_epoch
     state.save()
     _enter(state, master, FailoverState.RECONF_REPLICAS)

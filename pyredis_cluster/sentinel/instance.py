@@ -107,7 +107,8 @@ class Link:
     users: int = 1
     command: Connection | None = None
     pubsub: Connection | None = None
-    # Set when a connection is lost, cleared when all connections that the instance needs were requested.
+    # Whether the link must reconnect. Set when one of its connections is lost, and cleared once the server
+    # has been asked to open all missing ones.
     is_disconnected: bool = True
     pending_commands: int = 0
     pubsub_activity_ms: int = 0

@@ -49,7 +49,10 @@ def ask(state: SentinelState, instance: Instance) -> None:
 
 
 def _pauses_writes(instance: Instance) -> bool:
-    """Whether PUBLISH would wait for the end of a failover, and so hold up all later requests."""
+    """Whether `instance` may have paused writes for a coordinated failover (the FAILOVER command).
+
+    A hello sent with PUBLISH would then block, and delay all later requests on the connection.
+    """
     if instance.flags & COORDINATED_FAILOVER:
         return instance.master.failover_state <= FailoverState.WAIT_PROMOTION
     return isinstance(instance, DataInstance) and bool(instance.is_handing_over)

@@ -38,7 +38,7 @@ def send_failover(state: SentinelState, master: Master, address: Address, timeou
 
 
 def release_clients(state: SentinelState, instance: DataInstance) -> None:
-    """After `send_failover` has succeeded, have `instance` save its new role and disconnect its clients."""
+    """After a coordinated failover, have `instance` save its role, close its clients and unpause writes."""
     _send_together(state, instance, *_SAVE_AND_DISCONNECT, (b"CLIENT", b"UNPAUSE"))
 
 

@@ -84,7 +84,7 @@ class SentinelState:
         self.out.steps.append(Log(level, text))
 
     def save(self) -> None:
-        """Ask the server to save sentinel.conf before it sends or logs anything that was added to `out`."""
+        """Ask the server to save sentinel.conf before any queued command is sent or event is logged."""
         self.out.rewrite = True
 
     def next_link_id(self) -> int:

@@ -57,7 +57,11 @@ class Freezer:
                 callback()
 
     def wake(self) -> None:
-        """Begin to thaw: run the callbacks in `on_waking`, then thaw as soon as `may_thaw` returns True."""
+        """End the freeze, after giving a cluster node time to learn whether it has lost its role.
+
+        Runs the callbacks in `on_waking` first. If there are any, clients are only served again once
+        `may_thaw` returns True.
+        """
         self._stop_timer()
         self._is_waking = True
         for callback in self.on_waking:

@@ -35,7 +35,10 @@ class ArrivingData:
         return self._start + len(self._unread)
 
     def __getitem__(self, part: slice) -> bytes:
-        """The bytes between two offsets, or fewer if some have not arrived. None may have been released."""
+        """The bytes between two offsets, or fewer if some have not arrived yet.
+
+        The slice must not include data that `release` has already dropped.
+        """
         start, stop = part.start or 0, part.stop
         return bytes(self._unread[start - self._start : stop - self._start])
 
@@ -54,7 +57,7 @@ class ArrivingData:
         self.is_complete = True
 
     def need(self, end: int) -> None:
-        """Let the reader wait until the data up to offset `end` has arrived."""
+        """Record that the reader cannot continue until the data up to offset `end` has arrived."""
         self._needed_end = end
         self._update()
 

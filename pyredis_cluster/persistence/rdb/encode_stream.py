@@ -89,7 +89,11 @@ def _encode_rest(stream: Stream, form: int, compress: bool) -> bytes:
 
 
 def _encode_node(node: StreamNode, count: int, tombstones: int) -> bytes:
-    """The listpack of a node as it was when it had `count` entries and these `tombstones`."""
+    """Encode the first `count` entries of a stream node as a listpack.
+
+    `tombstones` is a bitmap of the deleted entries. Both values date from when the encoding of the stream
+    began, so that later changes to the node are left out.
+    """
     fields = node.master_fields
     master_ms, master_seq = node.master_id
     deleted = tombstones.bit_count()

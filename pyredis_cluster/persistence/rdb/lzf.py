@@ -28,7 +28,8 @@ def decompress(data: bytes, length: int) -> bytes:
 
     Raises ValueError if `data` is invalid or has another length.
     """
-    # The library allocates `length` bytes before it looks at the data, and counts them in 32 bits.
+    # Use liblzf only if `length` is plausible: it allocates that many bytes before it checks the data, and
+    # its sizes are limited to 32 bits.
     is_plausible = 0 < length <= _MOST_GROWTH * len(data) < _LIBRARY_LIMIT_BYTES
     out = _fastest()(data, length) if is_plausible else decompress_in_python(data, length)
     if out is None or len(out) != length:

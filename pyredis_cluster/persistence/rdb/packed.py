@@ -79,7 +79,8 @@ def listpack_elements(data: bytes) -> list[bytes]:
             position += 1 + width
             if position >= end or data[position] != width + 1:
                 raise ValueError("wrong length behind an element")
-            # Read the eight bytes that end with the number, and shift out those before it.
+            # To decode an integer of any width, unpack the eight bytes that end with it as a 64-bit integer,
+            # then shift out the bytes that precede it.
             append(b"%d" % (_unpack_int64(data, position - 8)[0] >> 64 - 8 * width))
             position += 1
         else:

@@ -220,10 +220,10 @@ class RdbReader:
         return bytes(data[start : start + size]), 0, start
 
     def _load(self) -> Iterator[None]:
-        """Load the keys. Yields when `position` has reached `_stop`, which `advance` then increases.
+        """Read the RDB data and pass its keys to the sink.
 
-        Strings are read right here instead of by a function, because that is faster, and large files mostly
-        contain strings.
+        Yields when the byte budget of the current `advance` call is used up, or when more data must arrive.
+        String values are decoded inline for speed, since large files mostly contain strings.
         """
         while self._must_wait(opcodes.HEADER_BYTES):
             yield

@@ -45,9 +45,10 @@ _NODE_CHECK_FAILED = "Stream listpack integrity check failed."
 
 
 def read_stream(data: bytes, position: int, form: int) -> tuple[Stream, int]:
-    """Read a stream in form 1 to 4. Returns it with the position after it. Raises RdbError, IndexError.
+    """Read a stream. Returns it with the position after it. Raises RdbError, IndexError.
 
-    The number of entries that the data states must be correct, because Redis uses it without counting them.
+    `form` is 1 to 4, for the RDB types 15, 19, 21 and 26. A stream whose stored length differs from its
+    number of entries is refused, because Redis trusts that length.
     """
     start = position
     stream = Stream()

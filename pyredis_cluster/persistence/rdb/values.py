@@ -118,7 +118,8 @@ def _set(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int
         raise RdbError("Duplicate set members detected", start)
     if count > min(limits.set_max_intset_entries, _INTSET_MAX_ENTRIES):
         return _set_of(members, HASHTABLE), position
-    # The set is an intset as long as only integers were added, so two or more at the start get sorted.
+    # Redis loads members into a sorted intset until it meets one that is not an integer. Do the same if the
+    # first two members (or the only one) are integers, to get the same encoding and order.
     if integer_or_none(strings[0]) is not None and (count == 1 or integer_or_none(strings[1]) is not None):
         return Set.of(members, limits, INTSET), position
     fits = (
@@ -389,7 +390,8 @@ def _hash_zipmap(data: bytes, position: int, limits: EncodingLimits) -> tuple[Va
 def _stream(form: int) -> _Loader:
     def load(data: bytes, position: int, limits: EncodingLimits) -> tuple[Value, int]:
         stream, position = read_stream(data, position, form)
-        # Versions without XADD IDMP drop the producers, so that they write a form that their peers can read.
+        # If the emulated version lacks XADD IDMP, drop the stream's idempotent producers. Otherwise the
+        # stream would be saved with an RDB type that real servers of that version cannot read.
         initial = limits.new_producers()
         if initial is None or stream.producers is None:
             stream.producers = initial

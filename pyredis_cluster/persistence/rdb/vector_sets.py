@@ -41,7 +41,11 @@ _STRING: Final = encode_length(MODULE_STRING)
 
 
 def encode_vector_set(value: Value, compress: bool) -> Iterator[bytes]:
-    """The encoded value in pieces. Pieces are empty while the graph is built."""
+    """Encode a vector set in pieces.
+
+    The format includes the graph of nearest neighbours, which must be built first. Empty pieces are yielded
+    meanwhile, so that the caller can serve clients.
+    """
     assert isinstance(value, VectorSet)
     quantization, projection = value.quantization, value.projection
     settings = value.max_links << 8 | _QUANTIZATIONS.index(type(quantization))

@@ -292,7 +292,10 @@ class AppendOnlyFile(AppendOnly):
             raise ApplyError("Unable to turn on AOF. Check server logs.")
 
     def _turn_on(self) -> bool:
-        """Start or schedule the rewrite for the first base. Return False for an error, which is logged."""
+        """Turn the AOF on: start or schedule the rewrite that writes the current data to a base file.
+
+        Return False for an error, which is logged.
+        """
         log, background = self._log, self._server.background
         self._enter(_Mode.WAITING)
         if background.kind == "aof":
@@ -300,7 +303,8 @@ class AppendOnlyFile(AppendOnly):
                 "AOF was enabled but there is already an AOF rewriting in background. Stopping "
                 "background AOF and starting a rewrite now."
             )
-            # Check `is_active` only after this call, which may start a waiting job, such as a full sync.
+            # Cancelling the rewrite may start a waiting job, such as a full sync. So check for a running
+            # background job only afterwards.
             background.cancel()
         if background.is_active:
             self._rewriter.is_scheduled = True

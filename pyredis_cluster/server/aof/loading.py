@@ -79,7 +79,7 @@ async def load_files(server: Server, directory: AofDirectory) -> bool:
 
 
 class AofSource(Source):
-    """A `Source` for `Loading` that reads all files of an AOF in order.
+    """Loads all files of an AOF in order, a part at a time, so that clients get answers in between.
 
     Raises StartError for a file that cannot be loaded; the reason is in the log.
     """

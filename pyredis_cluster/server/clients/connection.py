@@ -301,7 +301,8 @@ class ClientConnection(asyncio.Protocol):
         session.buffers.note_output(waiting)
         if waiting < _CHECK_OUTPUT_BYTES:
             return True
-        # If the client is closed, its log line shows the size of `session.out`, so put the output back there.
+        # Put `wire` back into the session's output during the limit check. If the check closes the client,
+        # the log line then shows the full size of the unsent output.
         session.out.append(wire)
         exceeds = self._server.clients.output_limits.check(self, session, self.output_bytes())
         session.out.clear()

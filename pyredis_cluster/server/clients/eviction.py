@@ -65,7 +65,8 @@ class ClientEviction:
         before = self._sizes.get(session, 0)
         self._total_bytes += size - before
         if _class_of(size) != _class_of(before):
-            # Move the client to the end: `_evict` first closes those that joined their size class first.
+            # Clients are grouped by memory use (size classes). Move this one to the end of the dict, because
+            # within a class, clients are evicted in the order in which they entered it.
             self._sizes.pop(session, None)
         self._sizes[session] = size
 
@@ -79,7 +80,10 @@ class ClientEviction:
                 self._measure(session)
 
     def classes(self) -> list[tuple[int, int]]:
-        """For each size class, from small to large: the memory of its clients in bytes, and their number."""
+        """Group the evictable clients by memory use, in classes whose bounds are powers of two.
+
+        Returns (total bytes, number of clients) for each class, from small to large.
+        """
         classes = [(0, 0)] * CLASS_COUNT
         for session, size in self._sizes.items():
             if not session.no_evict:

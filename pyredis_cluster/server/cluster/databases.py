@@ -17,9 +17,11 @@ if TYPE_CHECKING:
 
 
 def across_databases(query: Query, session: Session, argv: list[bytes]) -> Query:
-    """`query` with each key looked up in the database that will be selected when its command runs.
+    """A copy of `query`, the input for deciding on a redirection, that counts existing and missing keys.
 
-    For a transaction, only EXEC knows these databases, so keys are not looked up when a request is queued.
+    Each key is looked up in the database that will be selected when its command runs. For a transaction, only
+    EXEC knows these databases, so keys are not looked up when a request is queued. With MOVE, or COPY to
+    another database, the copy is marked as `crosses_databases` instead.
     """
     entry = session.server.table.find(argv)
     assert entry is not None

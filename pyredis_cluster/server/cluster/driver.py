@@ -156,7 +156,10 @@ class ClusterDriver(Cluster):
         self.flush()
 
     def is_up_to_date(self) -> bool:
-        """Whether clients may be served after `wake`: the other nodes have answered, or had enough time."""
+        """Whether clients may be served after a freeze, during which this node may have lost its role.
+
+        True once the other nodes have answered, or have had enough time to.
+        """
         self._state.update_time()
         return self.bus.is_closed or self.core.is_up_to_date()
 
@@ -196,7 +199,7 @@ class ClusterDriver(Cluster):
             getattr(self._log, line.level)(line.text)
         if ready.config is not None:
             self._file.prepare(ready.config, fsync=ready.fsync)
-            # All commands of a transaction or pipeline share one save.
+            # Save nodes.conf just before replies are sent: once for a whole transaction or pipeline.
             self._before_replies(self._save)
         if ready.sends:
             self._save()
@@ -212,7 +215,7 @@ class ClusterDriver(Cluster):
         self._apply(ready)
 
     def _apply(self, ready: Ready) -> None:
-        """Deliver published messages, and apply the events to keys and clients."""
+        """Deliver pub/sub messages from other nodes, and apply cluster events, such as the loss of slots."""
         pubsub = self._state.pubsub
         for delivery in ready.deliveries:
             deliver = pubsub.publish_to_shard if delivery.sharded else pubsub.publish

@@ -52,7 +52,10 @@ class ClusterMaintenance:
         self._owned, self._migrating, self._is_failing_over = owned, migrating, is_failing_over
 
     def begin_move(self, slots: int) -> None:
-        """Send SMIGRATING for those of the slots that are not moving yet."""
+        """Notify clients with SMIGRATING that slots have begun to migrate. `slots` is a bitmap.
+
+        Slots that are already announced as migrating are left out.
+        """
         for move in self._open_moves:
             slots &= ~move
         if slots:

@@ -41,7 +41,8 @@ class NewerDriver(ClusterDriver, NewerCluster):
         self.slot_statistics = SlotStatistics(server.state)
         super().__init__(*args, **options)
         if self.settings.has_secret:
-            # The usual random generator is predictable: clients see its numbers, for example in SRANDMEMBER.
+            # Create the cluster's shared secret from secure random bits. The server's usual generator is
+            # predictable, because clients see its numbers, for example in SRANDMEMBER.
             self._cluster.secret = b"%040x" % server.secret_bits(160)
         self._shutdown = ShutdownModifiers(server, self._cluster)
         server.persistence.stream_notes = self._notes_for_replicas
@@ -103,7 +104,7 @@ class NewerDriver(ClusterDriver, NewerCluster):
     def leave_shard(self) -> None:
         shards.leave_shard(self._cluster)
         self.flush()
-        # Without this, the AOF would bring the keys back.
+        # Leaving the shard has removed all keys. Propagate a FLUSHALL, or the AOF would restore them.
         self._state.propagation.replace(0, [b"FLUSHALL"])
 
     def plan_shutdown(self, modifiers: Collection[str]) -> None:

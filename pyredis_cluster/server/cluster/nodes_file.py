@@ -79,7 +79,7 @@ class NodesFile:
         self._must_sync |= fsync
 
     def write_prepared(self) -> None:
-        """Write the content from `prepare`, unless that has been done. Raises OSError."""
+        """Write the pending text that `prepare` stored to nodes.conf, if there is any. Raises OSError."""
         if self._prepared is not None:
             text, self._prepared = self._prepared, None
             fsync, self._must_sync = self._must_sync, False

@@ -23,11 +23,12 @@ class ShutdownModifiers:
         stopping.on_signal.append(self.plan)
         stopping.on_resume.append(self.plan)
         stopping.before_saving.insert(0, self._may_stop)
-        # Run this callback before the one that sends the rest of the replication stream.
+        # The request that a replica take over is part of the replication stream. So it must be added before
+        # the shutdown callback that sends the rest of that stream.
         stopping.on_stop.insert(0, self._name_successor)
 
     def plan(self, modifiers: Collection[str] = ()) -> None:
-        """Set the modifiers of the next shutdown."""
+        """Set the options of the next shutdown, such as `safe` and `failover`. Without any, clear them."""
         self._modifiers = modifiers
 
     def _may_stop(self, force: bool) -> bool:

@@ -88,8 +88,8 @@ class LocalCluster:
             while not self._all_see_all_copies():
                 for server in self.servers:
                     hasten(server)
-                # In a large cluster, announcements take a while. Wait before repeating them, because more
-                # messages would slow them down.
+                # In a large cluster, it takes a while until all nodes hear of all replicas. Wait before the
+                # nodes announce their state again, because more messages would slow them down.
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_ANNOUNCE_S):
                         await _until(self._all_see_all_copies)

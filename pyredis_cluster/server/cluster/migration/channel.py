@@ -1,4 +1,8 @@
-"""Reads the link of a migration: passes SYNCSLOTS messages to the job, and runs the source's commands."""
+"""Processes the data that the other node of an atomic slot migration sends.
+
+CLUSTER SYNCSLOTS messages go to the migration's state machine (`Job`). Other commands of the source node are
+run on this server.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,10 @@ def _is_message(request: Request) -> bool:
 
 
 class _LinkSession(ReplaySession):
-    """Runs the commands of the source, and represents the link in CLIENT LIST and CLIENT KILL."""
+    """The client that runs the commands sent by the source node of a slot migration.
+
+    It also represents the migration's connection in CLIENT LIST and CLIENT KILL.
+    """
 
     __slots__ = ("link_flags",)
 

@@ -251,7 +251,8 @@ class MigrationDriver(SlotMigrations):
         if not job.effects:
             return
         self._update_pause()
-        # All changes so far must be sent before PAUSED.
+        # Send pending writes first. They must reach the target node before SYNCSLOTS PAUSED, which tells it
+        # that no more writes follow.
         self._state.deliver_effects()
         while job.effects:
             effect = job.effects.pop(0)

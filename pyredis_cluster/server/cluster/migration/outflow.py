@@ -85,7 +85,8 @@ class Outflow:
     def _snapshot_ended(self, error: Exception | None) -> None:
         self._is_snapshotting = False
         if error is None and self._job.outcome is None:
-            # These changes go before SNAPSHOT-EOF, so that the target runs them before it asks for the pause.
+            # Send the writes that were buffered during the snapshot before the message SNAPSHOT-EOF, so that
+            # the target node applies them before it asks this node to pause writes.
             self._channel.write(bytes(self._held))
             self._held.clear()
             self._selected = None
