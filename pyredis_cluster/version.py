@@ -54,9 +54,10 @@ def name_of(of: Version) -> str:
 
 @lru_cache(maxsize=4096)
 def first_release(of: Version, since: str) -> str:
-    """The number of the release in `since` from which version `of` has a feature; empty if it lacks it.
+    """The release that added a feature to the product of version `of`; empty if `of` lacks the feature.
 
-    For Valkey 9.1 and `7.4.0,valkey-8.0.0`, that is `8.0.0`.
+    `since` lists the releases that added the feature. For Valkey 9.1 and `7.4.0,valkey-8.0.0`, the result is
+    `8.0.0`.
     """
     for release in since.split(","):
         first = version(release)
@@ -66,7 +67,7 @@ def first_release(of: Version, since: str) -> str:
 
 
 def has(of: Version, since: str) -> bool:
-    """Whether version `of` has a feature that the releases in `since` brought."""
+    """Whether version `of` has a feature. `since` lists the releases that added it: `7.4.0,valkey-8.0.0`."""
     return bool(first_release(of, since))
 
 

@@ -98,7 +98,7 @@ class Log:
             self._emit("".join(traceback.format_exception(error)))
 
     def raw(self, text: str) -> None:
-        """Log text without prefix, at level notice; for the logo."""
+        """Log `text` at level notice, without process id, role and timestamp. Used for the startup logo."""
         if self._level <= NOTICE:
             self._emit(text)
 

@@ -26,7 +26,8 @@ class LoopLoad:
         server = self._server
         statistics, table, cron = server.state.statistics, server.state.table, server.cron
         rounds = server.network.rounds
-        # Without epoll, take each received chunk of data as an iteration.
+        # Event loop iterations are only counted with epoll. Without it, count each read from a client as one
+        # iteration.
         cycles = cron.runs + (statistics.reads_processed if rounds is None else rounds)
         commands, commands_ns, thread_ns = table.total_calls(), table.total_ns(), time.thread_time_ns()
         # After CONFIG RESETSTAT, reads and commands are counted from 0 again: the difference may be negative.

@@ -50,7 +50,8 @@ class Migrations:
         self._server = server
         self._targets: dict[Place, _Target] = {}
         self._task: asyncio.Task[None] | None = None
-        # Other servers of the process must keep running, and faults apply only within the event loop.
+        # MIGRATE may block on its socket only if this server is alone in its process and fault injection is
+        # off. Blocking would stall the other servers, and bypass injected network faults.
         self._may_block = server.owns_process and server.state.faults is None and hasattr(select, "poll")
         server.cron.every(1000, self._close_idle)
 
@@ -129,7 +130,7 @@ class Migrations:
             loop = self._server.loop
             host = place[0].decode("utf-8", "surrogateescape")
             if not host:
-                # With an empty host, the event loop would connect to this machine.
+                # Reject an empty host name, because asyncio would treat it as the local machine.
                 raise ValueError("no host")
             async with asyncio.timeout(timeout_ms / 1000):
                 target = made = _Target(loop)
@@ -173,9 +174,10 @@ class _Target(asyncio.Protocol):
         self.used_ms = 0
 
     def run_blocking(self, request: Migration) -> Outcome | None:
-        """Send all RESTORE commands and read the replies, without the event loop.
+        """Send the RESTORE commands of a MIGRATE, and block the event loop briefly to read the replies.
 
-        Returns None unless all replies are OK and come at once. `run` must then finish the same request.
+        Returns the outcome if all replies arrive in that time and are OK. Otherwise returns None, and the
+        caller must pass the same request to `run`, which finishes it asynchronously.
         """
         if self._fd is None or self._is_lost or self._buffer:
             return None
@@ -252,7 +254,8 @@ class _Target(asyncio.Protocol):
             await self._wait(timeout_s)
         line = bytes(self._buffer[:end]).removesuffix(b"\r")
         del self._buffer[: end + 1]
-        # Refuse unexpected data. Redis would treat it as success, and delete the key here.
+        # Fail if the target's reply is neither a status nor an error. Redis would treat such a reply as
+        # success, and delete the key from the source server.
         if not line.startswith((b"+", b"-")):
             raise ConnectionResetError
         return line

@@ -30,10 +30,10 @@ class OomScore:
         """The score before this server changed it; None if it has not."""
 
     def apply(self) -> bool:
-        """Set the score for the present role, or restore the original one if `oom-score-adj` is no.
+        """Set the OOM score of the process to the `oom-score-adj-values` entry for a primary or a replica.
 
-        Do nothing if the process has other servers. Return False if the system refuses the score. The log has
-        the reason.
+        If `oom-score-adj` is no, restore the original score. Do nothing if the process has other servers. If
+        the system refuses the score, log the reason and return False.
         """
         mode = self._config.text("oom-score-adj")
         if mode == "no" or not self._owns_process():

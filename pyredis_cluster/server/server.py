@@ -215,7 +215,7 @@ class Server:
 
     def _start_as_sentinel(self) -> None:
         """Open the sockets and start to monitor; a sentinel has no data to load. Raises StartError."""
-        # Imported here, because other servers start faster without it.
+        # Import the sentinel code only when needed, so that servers in other modes start faster.
         from pyredis_cluster.server.sentinel.driver import SentinelDriver
 
         self.log.role = "X"
@@ -291,7 +291,7 @@ class Server:
             self.log.notice(f"Running mode={mode}, port={port}.")
 
     def _join_cluster(self) -> None:
-        # Imported here, because other servers start faster without it.
+        # Import the cluster code only when needed, so that servers without cluster mode start faster.
         from pyredis_cluster.server.cluster.driver import ClusterDriver
 
         create: Callable[..., ClusterDriver] = ClusterDriver
@@ -308,8 +308,8 @@ class Server:
             before_replies=self.network.before_send,
         )
         self.freezer.on_freeze.append(self.cluster.bus.freeze)
-        # During a freeze, the node may have lost its role as primary. `wake` finds that out before the
-        # waiting clients are served.
+        # While this node was frozen, a replica may have replaced it as primary. `ClusterDriver.wake` checks
+        # for such a failover before the waiting clients are served.
         self.freezer.on_waking.append(self.cluster.wake)
         self.freezer.may_thaw = self.cluster.is_up_to_date
         self.freezer.on_thaw.append(self.cluster.bus.thaw)
@@ -368,7 +368,8 @@ class Server:
         its role meanwhile. Signal handlers may call this at any time.
         """
         if self.cluster is not None and not self.stopped.is_set():
-            # Hold back requests now, because the event loop may serve clients before it calls `freeze`.
+            # Hold back client requests immediately. The freeze of the server is only scheduled here, and the
+            # event loop may serve clients before it begins.
             self.state.set_gate(gate.GATE_FROZEN, True)
             self.loop.call_soon_threadsafe(self.freezer.freeze, 0)
 
@@ -388,7 +389,10 @@ class Server:
             self.sentinel.core.clock_moved()
 
     def migrate(self, request: Migration, done: Callable[[Outcome], None]) -> Outcome | None:
-        """Send keys to another server for MIGRATE. Return the outcome, or freeze and call `done` with it."""
+        """Send keys to another server for MIGRATE. Return the outcome if that server replies immediately.
+
+        Otherwise return None, and call `done` with the outcome later. No client is served until then.
+        """
         if self.migrations is None:
             # Imported here, because most servers never run MIGRATE.
             from pyredis_cluster.server.migrate import Migrations

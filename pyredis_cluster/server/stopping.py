@@ -151,7 +151,11 @@ class Stopping:
             self.by_signal(name)
 
     def abort(self) -> bool:
-        """Abort a shutdown that waits for replicas or the periodic tasks. Return whether there was one."""
+        """Abort a pending shutdown. Return whether there was one.
+
+        A shutdown is pending while it waits for replicas, or if a signal requested it while the periodic
+        tasks were paused.
+        """
         postponed, self._postponed_signal = self._postponed_signal, ""
         if not self._wait.cancel() and not postponed:
             return False

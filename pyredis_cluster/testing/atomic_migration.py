@@ -60,7 +60,10 @@ class AtomicMigration(SlotMigration):
         self._servers = source.server, target.server
 
     def open(self) -> None:
-        """Begin the migration as the command of the emulated product does. Raises CommandError."""
+        """Start the migration, as CLUSTER MIGRATION IMPORT (Redis) or CLUSTER MIGRATESLOTS (Valkey) does.
+
+        Raises CommandError if it is refused.
+        """
         words = range_words(ranges_of(self._slots))
         if self._is_valkey:
             words = [b"SLOTSRANGE", *words, b"NODE", self.target.node_id.encode()]
@@ -71,8 +74,9 @@ class AtomicMigration(SlotMigration):
         self._exporter.hold(self._job.name, True)
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
-        """Wait until the target has a hidden copy of all keys. Returns no keys, since none has moved yet.
+        """Wait until the target has copied all keys of the migrating slots. `part` is ignored.
 
+        Returns an empty list of moved keys, because the source serves all keys until `finish` is called.
         Raises CommandError if the migration fails.
         """
         copied = (Phase.WAITING_TO_PAUSE, Phase.WAITING_FOR_PAUSE, Phase.ENDED)

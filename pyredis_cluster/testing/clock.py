@@ -118,7 +118,10 @@ class Clock:
         return [server for server in self._servers if not server.stopped.is_set()]
 
     def _careful_s(self) -> float:
-        """How many seconds `advance` lets pass before the first jump: enough for full syncs and failovers."""
+        """For how many seconds `advance` runs every timer before it starts to skip time.
+
+        This is long enough for full syncs and failovers to finish with the servers' configured timeouts.
+        """
         longest_s = _CAREFUL_S
         for server in self._running():
             config = server.config

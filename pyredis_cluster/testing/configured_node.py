@@ -43,7 +43,7 @@ class ConfiguredNode(Node):
         return load(CommandLine(config_file=_FILE, sentinel=self._is_sentinel), self._disk.read)
 
     def forget(self) -> None:
-        """Kill the server, delete its files, and write the first configuration file again."""
+        """Kill the server, delete its files, and restore its original configuration file."""
         super().forget()
         self._write_file()
 

@@ -97,7 +97,11 @@ class NodeObserver:
         self._watch: ClusterWatch | None = None
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
-        """Add an event for an error reply, unless it only says that an optional command is missing."""
+        """Record an error reply to a client as an event.
+
+        Unknown-subcommand errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS are left out, because
+        client libraries try these commands whenever they connect.
+        """
         if _HANDSHAKE.search(str(error)):
             return
         name = entry.command.name.replace("|", " ").upper() if entry is not None else "unknown command"

@@ -43,7 +43,10 @@ class Requests(TypedDict, total=False):
 
 
 class Trouble(TypedDict, total=False):
-    """The options of `NodeFaults.wire`, which describes them. `peer` is an address as `host:port`."""
+    """Keyword arguments that describe a network fault, such as latency, a speed limit or blocked traffic.
+
+    `NodeFaults.wire` explains each of them. `peer` is an address as `host:port`.
+    """
 
     latency_ms: float
     jitter_ms: float

@@ -59,8 +59,8 @@ class LoopThread:
         """Start the loop unless it runs already, and keep it running until `release` is called."""
         with self._lock:
             if self._is_inherited:
-                # Keep a reference: garbage collection would close the loop, whose sockets the parent process
-                # still uses.
+                # This process was forked. Keep a reference to the inherited event loop: garbage collection
+                # would close it, but the parent process still uses its sockets.
                 self._inherited.append(self._loop)
                 self._process_id, self._users, self._thread, self._loop = os.getpid(), 0, None, None
             self._users += 1
@@ -128,7 +128,8 @@ class LoopThread:
             raise RuntimeError("this would wait for itself: use the asynchronous form here")
         future = self._begin(work)
         try:
-            # Raised here, so that the traceback in a test's report does not show how threads pass on errors.
+            # Raise the coroutine's exception directly instead of through `future.result()`, to keep the
+            # frames of `concurrent.futures` out of the test's traceback.
             if error := future.exception():
                 raise error
             return future.result()

@@ -34,7 +34,7 @@ _NO_SLOTS = CommandError("ERR only a primary with slots, or its replica, can be 
 
 
 def _driver(node: Member) -> ClusterDriver:
-    """The cluster part of a server, with its clock updated. Raises RuntimeError if the server is down."""
+    """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
     if not node.is_up:
         raise RuntimeError(f"the server on {node.host}:{node.port} is not running")
     assert node.server.cluster is not None
@@ -81,9 +81,10 @@ async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
 
 
 async def replace_standalone(node: Member, schedule: Schedule) -> int:
-    """Replace a server outside a cluster. Returns the number of client connections that had to be closed.
+    """Simulate the replacement of a standalone server, with maintenance notifications to its clients.
 
-    Raises CommandError, and RuntimeError if the server ends.
+    Returns the number of client connections that had to be closed. Raises CommandError if the server refuses,
+    and RuntimeError if it stops meanwhile.
     """
     server = node.server
     return await _result_of(server, lambda done: replace_endpoint(server.state, schedule, done))

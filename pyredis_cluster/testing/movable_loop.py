@@ -147,7 +147,7 @@ class MovableLoop:
 
     @property
     def for_servers(self) -> asyncio.AbstractEventLoop:
-        """This object, with the type annotation that servers expect."""
+        """This object, cast to `asyncio.AbstractEventLoop` so that it can be passed to a server."""
         return cast(asyncio.AbstractEventLoop, self)
 
     @property

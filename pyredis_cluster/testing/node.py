@@ -265,9 +265,9 @@ class Node:
 
     @property
     def faults(self) -> NodeFaults:
-        """Begins and ends faults: after `node.faults.error("BUSY later")`, requests get this error as reply.
+        """An object that injects faults into this server. Raises RuntimeError if the server is down.
 
-        Raises RuntimeError if the server is down.
+        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
         """
         return NodeFaults(self.server)
 
@@ -444,7 +444,7 @@ async def until(holds: Callable[[], bool], limit_s: float, what: str) -> None:
     """Wait until `holds()` is true. Raises TimeoutError with the text `what` after `limit_s` seconds."""
     loop = asyncio.get_running_loop()
     end_s = loop.time() + limit_s
-    # In virtual time waiting is free, but each check takes real time: check less often.
+    # Check the condition less often in virtual time, where sleeping takes no real time but each check does.
     poll_s = _VIRTUAL_POLL_S if isinstance(loop, ProgramLoop) else _POLL_S
     while not holds():
         if loop.time() > end_s:

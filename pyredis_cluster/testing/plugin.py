@@ -22,7 +22,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    # Imported only when a test asks for a server, as most runs of pytest need none.
+    # At run time, the server modules are imported only when a test uses one of the fixtures, because most
+    # pytest runs need no server.
     from pyredis_cluster.testing.awaitable import AwaitableCluster, AwaitableNode
     from pyredis_cluster.testing.awaitable_sentinels import AwaitableSentinelGroup
     from pyredis_cluster.testing.blocking import BlockingCluster, BlockingNode
@@ -120,9 +121,10 @@ def async_redis_sentinel(
 
 @contextlib.contextmanager
 def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: str) -> Iterator[Any]:
-    """A context with servers of the class `kind`. Their options are those that the test gives to `marker`.
+    """A context manager that borrows servers of the class `kind` from `pool` for one test.
 
-    If the test fails, its report has the events and logs of these servers.
+    Their options come from the test's pytest marker named `marker`. If the test fails, its report includes
+    the events and logs of these servers.
     """
     from pyredis_cluster.server.errors import StartError
 
@@ -133,8 +135,8 @@ def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: s
         except (ValueError, StartError) as error:
             reason = f"{marker}: {error}"
         if reason:
-            # The reason says what is wrong with the test's options. A traceback of this plugin would not
-            # help.
+            # The servers could not start with the test's options. Fail with the error message only, because a
+            # traceback of this plugin would not help.
             pytest.fail(reason, pytrace=False)
         pool.thread.call(servers.surroundings.timeline.begin)
         servers.surroundings.log.clear()

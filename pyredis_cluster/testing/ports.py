@@ -64,7 +64,7 @@ def _bound(port: int, kind: socket.SocketKind) -> socket.socket:
     """A socket bound to a port. Raises OSError."""
     bound = socket.socket(socket.AF_INET, kind)
     try:
-        # Without this option, old connections in TIME_WAIT would make a free port look taken.
+        # Without SO_REUSEADDR, old connections in TIME_WAIT would make a free port look taken.
         if os.name == "posix" and kind == socket.SOCK_STREAM:
             bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         bound.bind((_ADDRESS, port))

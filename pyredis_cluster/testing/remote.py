@@ -99,9 +99,9 @@ class RemoteNode:
 
     @property
     def faults(self) -> NodeFaults:
-        """Begins and ends faults: after `node.faults.error("BUSY later")`, requests get this error as reply.
+        """An object that injects faults into this server. Raises RuntimeError if the server is down.
 
-        Raises RuntimeError if the server is down.
+        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
         """
         return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
 

@@ -25,7 +25,7 @@ def sections(
         elif isinstance(value, Hosted):
             told.setdefault(value, None)
     for servers, thread in told.items():
-        # Raised for servers that have ended: their events and logs are gone.
+        # Skip servers that have been stopped: reading their events and logs raises RuntimeError.
         with contextlib.suppress(RuntimeError):
             story, log = _texts(servers) if thread is None else thread.call(_texts, servers)
             name = type(servers).__name__

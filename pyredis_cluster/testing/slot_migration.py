@@ -34,7 +34,10 @@ class SlotMigration:
         self._tell_replicas(self.source, b"MIGRATING", self.target)
 
     def _tell_replicas(self, node: ClusterNode, action: bytes, named: ClusterNode) -> None:
-        """Pass SETSLOT on to the replicas of `node` if it emulates Valkey, as the command does."""
+        """If `node` is a Valkey primary, send CLUSTER SETSLOT for this slot to its replicas, as Valkey does.
+
+        `action` is the subcommand, such as MIGRATING, and `named` is the node whose id follows it.
+        """
         server = node.server
         if node.cluster.settings.is_valkey and server.state.replicas and not node.is_replica:
             request = [b"CLUSTER", b"SETSLOT", b"%d" % self.slot, action, named.node_id.encode()]

@@ -97,7 +97,8 @@ class VirtualTime:
                 "virtual time has an event loop of its own: it cannot begin inside another one"
             )
         if unix_time_s is None:
-            # Whole seconds, so that the fraction of the second is the same in each run with the same seed.
+            # Start the virtual clock at a whole second, so that runs with the same seed see the same
+            # fractions of a second.
             unix_time_s = int(time.time())
         loop = ProgramLoop(seed=seed, limit_s=limit_s, unix_time_s=unix_time_s)
         state_of_random = random.getstate()

@@ -177,7 +177,10 @@ def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool =
 
 
 def _block(member: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
-    """Block what `member` receives or sends, or both, on connections that it opens to `peer`."""
+    """Block traffic on the connections that `member` opens to `peer`. Does nothing if `member` is down.
+
+    `blocks_in` blocks the data that `member` receives, and `blocks_out` the data that it sends.
+    """
     faults = member.server.state.faults if member.is_up else None
     if faults is not None:
         trouble = WireTrouble(

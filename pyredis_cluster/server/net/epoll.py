@@ -85,7 +85,10 @@ class Poller:
         self._epoll.close()
 
     def send_unsent(self) -> None:
-        """Send the collected replies now, instead of after the whole group of sockets has been served."""
+        """Send the queued replies of all connections now.
+
+        Normally, replies are queued until the requests of a whole batch of ready sockets have run.
+        """
         unsent, self.unsent = self.unsent, None
         if unsent is not None:
             if self.due:
@@ -135,8 +138,9 @@ class Poller:
                 if self.due:
                     self._call_due()
                 if count <= _FEW_SOCKETS:
-                    # epoll keeps the served sockets first in its list until the next poll. Poll before the
-                    # replies are sent, so that the requests after them are listed in the order of arrival.
+                    # epoll reports the sockets that were just read ahead of all others until it is polled
+                    # again. Poll before sending the replies, so that the next requests of the clients are
+                    # reported in order of arrival.
                     poll(0)
                 for transport, data in unsent:
                     transport.write(data)
@@ -214,8 +218,9 @@ class EpollTransport(asyncio.Transport):
             if len(data) <= _HIGH_WATER_BYTES:
                 self._poller.unsent.append((self, data))
                 return
-            # Send large data now: if the socket does not accept it, the protocol must pause immediately.
-            # The collected data goes first, and part of it may be left in the buffer.
+            # Send a large write now instead of queuing it, so that the protocol is paused immediately if the
+            # socket is full. To keep the order, send the writes queued in the poller first. That may leave
+            # data in this transport's send buffer.
             self._poller.send_unsent()
         if not self._buffer:
             try:
@@ -270,9 +275,10 @@ class EpollTransport(asyncio.Transport):
             self._poller.modify(self._fd, read=self._is_reading, write=write)
 
     def hold(self, on: bool) -> None:
-        """With `on`, stop sending buffered data and noticing that the peer has left, until `hold(False)`.
+        """Suspend the connection if `on` is True, or resume it if False.
 
-        `write` still sends data if nothing is buffered.
+        While it is suspended, buffered data is not sent, and a disconnect of the peer is not handled. `write`
+        still sends data if nothing is buffered.
         """
         if on != self._is_held:
             self._is_held = on
@@ -355,7 +361,7 @@ class EpollTransport(asyncio.Transport):
         return self._protocol
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """Not supported."""
+        """Raise NotImplementedError: the protocol of this transport cannot be replaced."""
         raise NotImplementedError
 
 

@@ -194,7 +194,7 @@ class LocalTransport(asyncio.Transport):
                 self._protocol.resume_writing()
 
     def get_write_buffer_size(self) -> int:
-        """How many of the sent bytes would still wait here if the connection had a real socket."""
+        """The number of written bytes that the peer has not read and that would not fit in socket buffers."""
         return max(self.peer._inbox_bytes - _WINDOW_BYTES, 0)
 
     def pause_reading(self) -> None:

@@ -81,7 +81,7 @@ class Network:
         listener.setblocking(False)
         poller = self._poller
         if poller is not None:
-            # On Linux, accepted sockets inherit this option.
+            # Set TCP_NODELAY once on the listening socket. On Linux, accepted sockets inherit it.
             _no_delay(listener)
 
         def serve(connection: socket.socket) -> None:
@@ -220,8 +220,8 @@ def _looked_up(host: str, flags: int) -> str | None:
 
 
 def _poller(loop: asyncio.AbstractEventLoop) -> Poller | None:
-    # Other event loops cannot watch the epoll object: uvloop never reports it as readable, and a simulated
-    # loop has no file descriptors.
+    # Use epoll only with asyncio's selector event loop. uvloop never reports an epoll object as readable, and
+    # a simulated loop has no file descriptors.
     if not hasattr(select, "epoll") or not isinstance(loop, asyncio.SelectorEventLoop):
         return None
     return Poller(loop)

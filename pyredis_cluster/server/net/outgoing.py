@@ -44,7 +44,8 @@ class OutgoingConnection(asyncio.Protocol):
         self._tell(self._connected)
 
     def _connected(self) -> None:
-        # If the server was frozen when the connection was established, nothing else would resume reading.
+        # A connection that is established while the server is frozen starts with reading paused. Resume
+        # reading here, because nothing else does so after the freeze.
         self.update_reading()
         self._owner.connected(self)
 

@@ -22,7 +22,8 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
     Raises OSError, whose `filename` is the name of the system call that failed.
     """
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    # For a `str`, Python would import the codec for international names, which delays the start.
+    # Pass an ASCII address to `getaddrinfo` as bytes. For a `str`, Python would import the IDNA codec, which
+    # slows down the server's start.
     host = None if address in ("*", "::*") else address.encode() if address.isascii() else address
     try:
         found = socket.getaddrinfo(host, port, family, socket.SOCK_STREAM, flags=socket.AI_PASSIVE)

@@ -28,7 +28,10 @@ class CameOnline(Protocol):
     """Called when a replica has received the snapshot."""
 
     def __call__(self, output: ReplicaOutput, *, starts_on_ack: bool) -> None:
-        """Start to send the stream; with `starts_on_ack`, only after the next acknowledgement."""
+        """Start sending the replication stream to a replica that has received the snapshot.
+
+        With `starts_on_ack`, wait for the replica's next REPLCONF ACK first.
+        """
 
 
 class FullSync:
@@ -62,7 +65,7 @@ class FullSync:
         self._jobs.on_end.append(self.start_pending)
 
     def is_waiting(self, output: ReplicaOutput) -> bool:
-        """Whether a replica still waits for the snapshot, and needs line ends that prevent its timeout."""
+        """Whether a replica waits for its snapshot transfer to begin, and so needs keepalive newlines."""
         state = output.replica.state
         return state is ReplicaState.WAIT_BGSAVE_START or (
             state is ReplicaState.WAIT_BGSAVE_END and self._diskless is None
@@ -146,7 +149,8 @@ class FullSync:
         self._log.notice(
             f"Starting BGSAVE for SYNC with target: {'replicas sockets' if is_diskless else 'disk'}"
         )
-        # Add pending changes to the stream now. The snapshot contains them, so they must not follow it.
+        # Flush pending writes to the replication stream before taking the snapshot. The snapshot includes
+        # them, so replicas would otherwise apply them twice.
         self._state.deliver_effects()
         if is_diskless:
             self._start_diskless(outputs)

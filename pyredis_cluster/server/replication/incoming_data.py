@@ -139,9 +139,9 @@ class IncomingData:
                 self._fresh = None
 
     def cut(self) -> bool:
-        """Load what has arrived of the dataset, as the connection was lost. Then the sync fails.
+        """Handle a lost connection during a diskless load: load the data received so far, and fail the sync.
 
-        Return False, and do nothing, if the dataset is not loaded while it arrives.
+        Return False, and do nothing, if no diskless load (`repl-diskless-load`) is running.
         """
         if self._arriving is None or not self._is_loading:
             return False
@@ -226,9 +226,9 @@ class IncomingData:
         server.loading.begin(data, is_replica=True, done=loaded, total_bytes=total_bytes)
 
     def _load_beside(self, data: ArrivingData) -> None:
-        """Load the dataset into separate databases, and swap them with the current ones at the end.
+        """Load the primary's dataset into separate databases, then swap them with the current ones.
 
-        If both datasets belong to the same history, clients can read the old one until then.
+        If the new dataset is a later state of the old one, clients can read the old one during loading.
         """
         server = self._server
         keyspace = server.state.keyspace
@@ -271,7 +271,7 @@ class IncomingData:
         )
 
     def _has_ended(self) -> bool:
-        """Whether the received data ends where the dataset ends. If more follows, log an error."""
+        """After loading, check that the primary's transfer has ended too. If not, log it and return False."""
         if self._arriving is None or self._arriving.is_complete:
             return True
         self._server.log.warning("Replication stream EOF marker is broken")

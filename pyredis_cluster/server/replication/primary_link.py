@@ -254,7 +254,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             state.replicas.history_changed()
 
     def _begin(self, effect: effects.Begin) -> None:
-        """Start to apply the stream, as the link is up."""
+        """Start to apply the primary's replication stream after a successful full or partial sync."""
         state, position = self._state, self._side.position
         replication, replicas = state.replication, state.replicas
         assert position is not None

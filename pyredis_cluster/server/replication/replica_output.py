@@ -88,9 +88,9 @@ class ReplicaOutput(Output):
         self.go_on()
 
     def replied(self) -> None:
-        """Disconnect the replica, because a reply to it was produced, such as a pub/sub message.
+        """Disconnect the replica after the server tried to send it a reply, such as a pub/sub message.
 
-        The reply was discarded, as the replica could not distinguish it from the stream.
+        The reply was discarded, because the replica would mistake it for part of the replication stream.
         """
         if self._state.replicas is not None and not self.session.is_closing:
             self._state.replicas.replied(self.session)

@@ -54,7 +54,8 @@ class ReplicaWatch:
     def _tick(self, now_ms: int) -> None:
         is_due = self._ticks % self._config.integer("repl-ping-replica-period") == 0
         self._ticks += 1
-        # During a failover, pings would keep the replica from reaching the end of the stream.
+        # Do not ping replicas during a failover. Each PING advances the replication offset, which the replica
+        # must reach before it can be promoted.
         if is_due and self._outputs and not self._state.pauses.is_for(PausePurpose.FAILOVER):
             self._stream.feed_own(b"PING")
         for output in list(self._outputs.values()):
@@ -70,8 +71,8 @@ class ReplicaWatch:
     def _check_timeout(self, output: ReplicaOutput, now_ms: int) -> None:
         replica = output.replica
         if replica.is_online and not replica.is_old:
-            # A replica that loads its data sends only line ends. So any data from it counts, not only
-            # acknowledgements.
+            # Any data from a replica restarts its timeout, not only REPLCONF ACK, because a replica sends
+            # only keepalive newlines while it loads a snapshot.
             heard_ms = max(replica.ack_time_ms, output.session.last_interaction_ms)
             what = "streaming sync"
         elif replica.stuck_since_ms:

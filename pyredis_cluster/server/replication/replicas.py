@@ -110,7 +110,8 @@ class Replicas(interface.Replicas):
         if is_psync and len(argv) > 3 and argv[3].lower() == b"failover":
             self._take_over_from_primary(session, argv[1])
         self._refuse_sync(session)
-        # Add pending changes to the stream now. A snapshot would contain them, so they must not follow it.
+        # Flush pending writes to the replication stream before the sync starts. A snapshot would include
+        # them, so the replica would otherwise apply them twice.
         self._state.deliver_effects()
         replica = self.announce(session)
         self._log.notice(f"Replica {replica.name} asks for synchronization")

@@ -140,7 +140,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         state = self._state
         own = None
         if self.primary is None:
-            # Count pending changes in the offset, because the new primary may continue the stream from there.
+            # Flush pending writes so that the replication offset includes them. This server will ask its new
+            # primary for a partial sync from that offset.
             state.deliver_effects()
             own = Position(state.replication.replid, state.replication.offset)
         self._side.follow(
@@ -186,7 +187,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             self._state.replicas.keep_backlog()
 
     def _role_changed(self) -> None:
-        """Apply the consequences of the current role: log prefix, expiry, read-only mode, and the stream."""
+        """Update log prefix, key expiry, read-only mode and replication for the role: primary or replica."""
         state, primary = self._state, self.primary
         is_replica = primary is not None
         self._log.role = "S" if is_replica else "M"

@@ -42,7 +42,7 @@ class ReplicationStream:
         self._config.on_change("appendonly", self.attach_or_detach)
         server.stopping.on_stop.append(self.send_now)
         server.stopping.on_kill.append(self.send_now)
-        # Send changes before a freeze, too: if the server never continues, its replicas must have them.
+        # Send pending writes to the replicas before the server is frozen, because it may never resume.
         server.freezer.on_freeze.insert(0, self.send_now)
         self.attach_or_detach()
 
@@ -74,7 +74,8 @@ class ReplicationStream:
         self._is_attached = wanted
         propagation = self._state.propagation
         if wanted:
-            # Call `_take` before the AOF's function, which reads the replication offset that `_take` updates.
+            # Writes must reach the replication stream before the AOF, because the AOF reads the updated
+            # replication offset.
             propagation.attach(self._take, is_first=True)
         else:
             propagation.detach(self._take)
@@ -109,7 +110,8 @@ class ReplicationStream:
         """Append `data` to the stream and the backlog, and send it to the replicas."""
         replication = self._state.replication
         if self._outputs and replication.backlog is not None:
-            # `data` may be larger than the backlog, and a replica may not be ready for it yet.
+            # Keep all of `data` in the backlog even if it exceeds `repl-backlog-size`, because a slow replica
+            # may have to read it from there later.
             replication.backlog.keep_next()
         replication.append(data)
         if self._outputs:

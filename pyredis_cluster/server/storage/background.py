@@ -226,7 +226,8 @@ class BackgroundJobs:
             self._finish(job)
             return
         wait_ms = 0.0
-        # Also count keys that were written between two slices, because a command was about to change them.
+        # `rdb-key-save-delay` applies to all keys added to the snapshot since the previous step of the job.
+        # This includes keys that were saved early because a command was about to change them.
         new_keys, job.keys_delayed = job.snapshot.keys_done - job.keys_delayed, job.snapshot.keys_done
         if delay_us > 0:
             wait_ms = new_keys * delay_us / 1000
@@ -247,7 +248,10 @@ class BackgroundJobs:
         return min(max(wanted, _LEAST_SLICE_BYTES), _MOST_SLICE_BYTES)
 
     def _adapt(self, size: int, elapsed_ns: int) -> None:
-        """Update the estimated speed, which sets the size of the next slice. It at most doubles each time."""
+        """Update the estimated write speed after `size` bytes of the snapshot took `elapsed_ns`.
+
+        The estimate decides how much the next step of the job writes. It at most doubles with each call.
+        """
         measured = size * 1_000_000 / max(elapsed_ns, 1)
         self._bytes_per_ms = min(measured, 2 * self._bytes_per_ms)
 

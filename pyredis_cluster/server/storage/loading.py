@@ -203,7 +203,8 @@ class Loading:
         self.keys_loaded = self.keys_expired = 0
         self._slice_bytes = _FIRST_SLICE_BYTES
         self._enter(GATE_ASYNC_LOADING if serves else GATE_LOADING)
-        # Small data is loaded in this first slice, so no client gets a LOADING error for it.
+        # Load the first part of the data before returning. A small dataset is then already complete, so no
+        # client gets a LOADING error.
         self._go_on()
 
     def abort(self) -> None:

@@ -69,7 +69,10 @@ class SystemLockedFile(LockedFile):
             self._is_name_synced = True
 
     def _overwrite_first_sector(self, content: bytes) -> bool:
-        """Give the file this content by overwriting its first sector. Returns False if that is not enough."""
+        """Try to save `content` by overwriting only the first disk sector of the file.
+
+        Returns False if the whole file must be replaced, for example because later sectors differ too.
+        """
         rest = content[SECTOR_BYTES:]
         if not rest or rest != self._created[SECTOR_BYTES:]:
             return False
@@ -77,7 +80,8 @@ class SystemLockedFile(LockedFile):
             found = os.stat(self.path)
         except FileNotFoundError:
             return False
-        # Somebody may have replaced or edited the file, or made a hard link to it as a backup.
+        # Do not overwrite the file in place if another program has replaced it, changed its size, or made a
+        # hard link to it as a backup.
         if (found.st_ino, found.st_size, found.st_nlink) != (self._inode, len(content), 1):
             return False
         sector = content[:SECTOR_BYTES]

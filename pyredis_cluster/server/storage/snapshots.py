@@ -141,7 +141,8 @@ class Snapshots(interface.Snapshots):
 
         def finish(settle: Done) -> None:
             def committed(error: OSError | None) -> None:
-                # Use `call_later` even without a delay, because it waits while the server is frozen.
+                # Report the result of the save through `Server.call_later`, which postpones the callback
+                # while the server is frozen.
                 server.call_later(0, settle, error)
 
             file.commit_soon(committed)

@@ -65,7 +65,8 @@ def _decoded(*paths: str) -> list[Any]:
     """The first certificate of each file that has one, as `SSLSocket.getpeercert` describes certificates."""
     found = []
     for path in paths:
-        # The standard library has no public function for this.
+        # Use a private function of `_ssl`: the standard library has no public one that decodes a certificate
+        # file.
         with contextlib.suppress(ssl.SSLError, AttributeError):
             found.append(_ssl._test_decode_cert(path))  # type: ignore[attr-defined]
     return found

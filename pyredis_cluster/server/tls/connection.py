@@ -122,9 +122,9 @@ class TlsConnection(asyncio.Transport, asyncio.Protocol):
             self._data_received(plain)
 
     def _read_rest(self, plain: list[bytes]) -> None:
-        """Decrypt the remaining complete records, and pass the text to the protocol.
+        """Decrypt all complete TLS records in the receive buffer, and pass the data to the protocol.
 
-        `plain` has text that is already decrypted. It is passed on before the rest.
+        `plain` holds chunks that the caller has already decrypted. They are passed on first.
         """
         failure = None
         has_ended = False

@@ -147,8 +147,8 @@ class _Loader:
         try:
             is_known = openssl.set_ciphersuites(context, names)
         except openssl.NotAvailableError:
-            # Refuse the configuration, because the server would also use ciphers that `tls-ciphersuites`
-            # excludes.
+            # This Python build cannot restrict the cipher suites of TLS 1.3. Refuse the configuration, or the
+            # server would use ciphers that `tls-ciphersuites` excludes.
             raise self._fail(f"Failed to configure ciphersuites: {_NO_ACCESS}") from None
         if not is_known:
             raise self._fail(f"Failed to configure ciphersuites: {names}")

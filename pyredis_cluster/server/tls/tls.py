@@ -128,7 +128,10 @@ class Tls:
         )
 
     def wire(self, network: Network, kind: str) -> Wire:
-        """A network for connections to other servers, with TLS if the directive for this `kind` is on."""
+        """Wrap `network` so that connections of this `kind` to other servers use TLS when configured.
+
+        For example, connections of the kind `bus` use TLS while `tls-cluster` is on.
+        """
         return _SwitchedWire(self, network, _SWITCHES[kind])
 
 

@@ -78,7 +78,7 @@ class SimulatedDisk:
         self.is_in_use = True
 
     def finish_syncs(self) -> None:
-        """Finish the background syncs that wait because of `holds_syncs`, in order."""
+        """Complete, in order, the background fsyncs that a test has delayed by setting `holds_syncs`."""
         held, self.held_syncs = self.held_syncs, []
         for finish in held:
             finish()

@@ -45,7 +45,8 @@ class VirtualLoop(asyncio.BaseEventLoop):
     def __init__(self) -> None:
         super().__init__()
         self._now_s = 0.0
-        # Replaces the heap of asyncio, which is slow because it compares timers by a Python method.
+        # Keep timers in a separate heap. The timer heap of asyncio is slow, because it compares timers with a
+        # Python method.
         self._timers: list[Timer] = []
         self._numbers = itertools.count()
         self.limit_s = math.inf

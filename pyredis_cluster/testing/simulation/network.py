@@ -189,7 +189,10 @@ class SimulatedNetwork(Network):
         return LocalAccepting(self.world.listeners, place, factory)
 
     def resolve(self, host: str, *, by_name: bool) -> str | None:
-        """Return the numeric address of a host, or None. The only name is `localhost`."""
+        """Return the IP address of `host`, or None if it cannot be resolved.
+
+        The only host name that can be resolved is `localhost`, and only if `by_name` is set.
+        """
         if by_name and host == "localhost":
             return self.address
         try:

@@ -39,7 +39,7 @@ class Pipe:
         return bool(self._queue) and not self._queue[-1][1]
 
     def send(self, data: bytes) -> None:
-        """Send bytes, or the end of the stream."""
+        """Queue `data` for delivery after the simulated network delay. Empty `data` ends the stream."""
         world = self._world
         due_s = world.loop.time() + world.delay_s(self.source, self.target, len(data))
         self._last_s = max(self._last_s, due_s)
@@ -107,7 +107,7 @@ class Pipe:
 
 
 class SimulatedTransport(asyncio.Transport):
-    """One end of a connection."""
+    """The asyncio transport for one end of a simulated TCP connection."""
 
     def __init__(self, world: NetworkWorld, out: Pipe, into: Pipe, local: Address, remote: Address) -> None:
         super().__init__({"sockname": local, "peername": remote})

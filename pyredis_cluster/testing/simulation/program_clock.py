@@ -84,7 +84,8 @@ def _places() -> Iterator[tuple[ModuleType, str]]:
     """
     for module_name, module in list(sys.modules.items()):
         if module is time or module_name.partition(".")[0] not in sys.stdlib_module_names:
-            # Look into `__dict__`: reading another attribute would make a lazy module import something.
+            # Search the module's `__dict__` for the time functions, because `getattr` could trigger a lazy
+            # import.
             names = getattr(module, "__dict__", {})
             for name, (real, _) in _REPLACEMENTS.items():
                 if names.get(name) is real:

@@ -66,7 +66,7 @@ class ProgramSocket:
         """Do nothing: no option has an effect here."""
 
     def fileno(self) -> int:
-        """-1, as for a closed socket."""
+        """Return -1, because a simulated socket has no file descriptor."""
         return -1
 
 
@@ -79,7 +79,8 @@ class ProgramLoop(VirtualLoop):
 
     def __init__(self, *, seed: int, limit_s: float, unix_time_s: int) -> None:
         super().__init__()
-        # Log errors that nobody catches, as asyncio does by default, instead of raising them at the end.
+        # Restore asyncio's default handler, which logs uncaught exceptions of callbacks. The handler of the
+        # base class keeps the first one to raise it when the program ends.
         self.set_exception_handler(None)
         self.limit_s = limit_s
         self.random = random.Random(seed)
@@ -125,7 +126,7 @@ class ProgramLoop(VirtualLoop):
     # Methods for connections, ports and threads
 
     def free_ports(self, count: int) -> list[int]:
-        """Ports that no server has used."""
+        """Allocate `count` consecutive ports of the simulated network that were not handed out before."""
         self._next_port += count
         return list(range(self._next_port - count, self._next_port))
 
