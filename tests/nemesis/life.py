@@ -131,9 +131,11 @@ class Life:
         if not replicas:
             return
         replica = self._random.choice(replicas)
+        before = len(self._nodes.promotions())
         with replica.connect() as client:
             assert client.call("CLUSTER", "FAILOVER") == b"+OK\r\n"
-        until(lambda: replica in self._nodes.primaries(), _HAND_OVER_LIMIT_S)
+        # The replica may lose its new role at once: a primary that imports a slot takes an even higher epoch.
+        until(lambda: len(self._nodes.promotions()) > before, _HAND_OVER_LIMIT_S)
 
     def name_successors(self) -> None:
         """Find in the logs which replica replaced each failed primary, and store its port as `successor`."""
