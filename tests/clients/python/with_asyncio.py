@@ -39,7 +39,7 @@ async def data(client: Any, another: Any) -> None:
         pipe.incr(f"key:{number}")
     assert await pipe.execute() == list(range(1, KEY_COUNT + 1))
 
-    await client.set("brief", "x", px=40)
+    await client.set("brief", "x", px=500)
     assert await client.pttl("brief") > 0
     async with asyncio.timeout(5):
         while await client.exists("brief"):

@@ -52,7 +52,7 @@ def data(client: Any, another: Any) -> None:
     client.zadd("zset", {"a": 1.5, "b": 2})
     assert [tuple(pair) for pair in client.zrange("zset", 0, -1, withscores=True)] == [("a", 1.5), ("b", 2.0)]
 
-    client.set("brief", "x", px=40)
+    client.set("brief", "x", px=500)
     assert client.pttl("brief") > 0
     deadline = time.monotonic() + 5
     while client.exists("brief"):
