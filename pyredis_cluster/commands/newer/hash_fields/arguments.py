@@ -123,7 +123,7 @@ def parse_hexpire_in_any_order(argv: list[bytes]) -> tuple[int, slice]:
 
 
 def parse_hgetex(call: Call, argv: list[bytes]) -> Request:
-    """Parse an HGETEX that ends with its fields. Raises CommandError."""
+    """Parse HGETEX, whose options must come before FIELDS. Raises CommandError."""
     request = Request(Options(argv))
     at = 2
     if _FLAGS.get(argv[at].lower(), 0) & _OF_HGETEX:
