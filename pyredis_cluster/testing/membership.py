@@ -42,6 +42,12 @@ def _driver(node: Member) -> ClusterDriver:
     return node.server.cluster
 
 
+def _linked_ids(node: Member) -> set[str]:
+    """The ids of `node` and of the nodes to which it has a bus link. Without a link, its votes are lost."""
+    state = _driver(node).core.state
+    return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
+
+
 async def introduce(node: Member, others: Sequence[Member]) -> None:
     """Let a new node meet the others, and wait until it serves clients. Raises TimeoutError."""
     driver = _driver(node)
@@ -52,7 +58,7 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
         driver.meet(other.host, other.port, other.port + BUS_PORT_OFFSET)
     everyone = {_driver(each).my_id for each in (node, *others)}
     await until(
-        lambda: all(everyone <= set(_driver(each).core.state.nodes) for each in (node, *others)),
+        lambda: all(everyone <= _linked_ids(each) for each in (node, *others)),
         _ACQUAINTED_S,
         "the nodes know each other",
     )
