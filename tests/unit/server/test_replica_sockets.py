@@ -111,4 +111,6 @@ async def test_a_write_larger_than_the_backlog_waits_for_the_end_of_a_full_sync(
         request = ("SET", "large", VALUE * 200)
         assert await client.call(*request) == b"+OK\r\n"
         writer.write(encode(("REPLCONF", "ACK", 0)))
-        assert await read_whole(reader, encode(request)) == encode(("SELECT", 0)) + encode(request)
+        # The server's first PING may come before or after the write.
+        await reader.readuntil(encode(("SELECT", 0)))
+        assert await reader.readexactly(len(encode(request))) == encode(request)
