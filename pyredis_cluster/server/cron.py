@@ -30,11 +30,11 @@ class Cron:
         self._timer: Timer | None = None
         self._interval_ms = 100
         self.is_paused = False
-        """Whether no task runs for now (DEBUG PAUSE-CRON)."""
+        """Whether the periodic tasks are paused (DEBUG PAUSE-CRON)."""
         self.runs = 0
-        """How many times the tasks that were due have been run."""
+        """The number of cron runs so far. Each run calls all tasks that are due."""
         self.elapsed_ns = 0
-        """The total duration of these runs."""
+        """The total duration of all cron runs, in nanoseconds."""
 
     def every(self, interval_ms: int, task: Task) -> None:
         """Run `task` about every `interval_ms` milliseconds; 0 means `hz` times a second."""

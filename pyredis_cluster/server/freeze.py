@@ -32,10 +32,12 @@ class Freezer:
         self.on_hold: list[Callable[[], None]] = []
         """Callbacks for each change of `holds_background`."""
         self.on_freeze: list[Callable[[], None]] = []
-        """Callbacks for the start of a freeze, which stop reading, writing and accepting."""
+        """Callbacks that run when a freeze begins. They stop reading, writing and accepting connections."""
         self.on_waking: list[Callable[[], None]] = []
-        """Callbacks for the end of the freeze time, some iterations of the event loop before `on_thaw`. They
-        start to read messages that must be handled before the requests of clients."""
+        """Callbacks that run when the freeze expires, a few iterations of the event loop before `on_thaw`.
+
+        They resume reading messages that must be handled before client requests, as on the cluster bus.
+        """
         self.may_thaw: Callable[[], bool] = lambda: True
         """Polled after `on_waking`; the server stays frozen until it returns True."""
         self.on_thaw: list[Callable[[], None]] = []

@@ -65,7 +65,7 @@ class Log:
         self.is_verbose = self._level <= VERBOSE
 
     def follow_format(self, config: Config) -> None:
-        """From now on, lay out lines by `log-format` and `log-timestamp-format`, if the version has them."""
+        """Format further lines as `log-format` and `log-timestamp-format` say, if the version has them."""
         if config.has("log-format"):
             from pyredis_cluster.server.log_formats import LogFormat
 

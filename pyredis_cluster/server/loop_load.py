@@ -1,7 +1,7 @@
 """Measures how busy the event loop is, for the `eventloop_…` fields of INFO.
 
-Measuring each iteration would slow down every request. So this module looks ten times a second at counters
-that exist anyway, and takes the CPU time of the thread as the time in which the loop did not wait.
+Measuring each iteration would slow down every request. So this module samples existing counters ten times a
+second, and uses the CPU time of the thread as the busy time of the loop.
 """
 
 from __future__ import annotations
@@ -34,7 +34,8 @@ class LoopLoad:
         new_cycles = max(cycles - self._cycles, 0)
         new_commands = max(commands - self._commands, 0)
         new_commands_ns = max(commands_ns - self._commands_ns, 0)
-        # A command may have waited, for example for the disk. That uses no CPU time, but blocks the loop.
+        # The busy time is at least the duration of the commands. A command that waits, for example for the
+        # disk, blocks the loop without using CPU time.
         busy_ns = max(thread_ns - self._thread_ns, new_commands_ns)
         statistics.loop_cycles += new_cycles
         statistics.loop_busy_ns += busy_ns

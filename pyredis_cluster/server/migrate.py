@@ -4,8 +4,8 @@ Connections are cached for ten seconds, because moving a slot takes many MIGRATE
 may have closed a cached connection, so if it fails before the first reply, the keys are sent once more over a
 new connection.
 
-A freeze costs several times as much as the exchange itself. So a server that has its process to itself first
-blocks on the socket, as Redis does, and freezes only if the replies take long.
+Freezing the server takes several times as long as sending the keys and reading the replies. So a server that
+is alone in its process first blocks on the socket, as Redis does, and freezes only if the replies are slow.
 
 Source: migrateCommand and migrateGetSocket of Redis 7.2.
 """
@@ -38,7 +38,7 @@ _CHUNK_BYTES = 64 * 1024
 _MAX_LINE_BYTES = 64 * 1024
 _NO_DATABASE = -1
 _BLOCKING_MS = 10
-"""The longest time for which the process blocks without getting any data. It handles no signals meanwhile."""
+"""How long MIGRATE may block the process while it waits for reply data. No signals are handled meanwhile."""
 
 Place = tuple[bytes, int]
 
@@ -170,7 +170,7 @@ class _Target(asyncio.Protocol):
         self._fd: int | None = None
         """The file descriptor of the socket, for blocking I/O. Not set with TLS."""
         self._unsent: bytes | None = None
-        """After `run_blocking` has given up: the rest of its requests, which `run` must send."""
+        """The request bytes that `run_blocking` could not send, and that `run` must send instead."""
         self.used_ms = 0
 
     def run_blocking(self, request: Migration) -> Outcome | None:
@@ -184,7 +184,7 @@ class _Target(asyncio.Protocol):
         requests = [*self._preamble(request), *request.restores]
         self._unsent = data = encode_requests(requests)
         expected = b"+OK\r\n" * len(requests)
-        with contextlib.suppress(OSError):  # `run` will find the socket full or closed, too
+        with contextlib.suppress(OSError):  # `run` handles a full or closed socket
             self._unsent = data[os.write(self._fd, data) :]
             if not self._unsent:
                 self._read_blocking(self._fd, len(expected), min(_BLOCKING_MS, request.timeout_ms))

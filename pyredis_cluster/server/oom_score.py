@@ -1,4 +1,4 @@
-"""Tells the Linux kernel how likely it should end this process when memory is short (`oom-score-adj`).
+"""Applies `oom-score-adj`, which sets how likely Linux is to kill this process when memory runs out.
 
 Source: setOOMScoreAdj of Redis 7.2.
 """
@@ -18,7 +18,7 @@ _LIMIT: Final = 1000
 class OomScore:
     """Writes the score of this process to the file `/proc/self/oom_score_adj`.
 
-    Servers that share a process leave its score alone: each would add its own value to that of the others.
+    If several servers share the process, the score is not changed, because their adjustments would add up.
     """
 
     def __init__(self, config: Config, log: Log, owns_process: Callable[[], bool]) -> None:

@@ -320,7 +320,10 @@ class Server:
             self.slot_migrations = MigrationDriver(self, self.cluster)
 
     def call_later(self, delay_ms: float, callback: Callable[..., object], *args: Any) -> Timer:
-        """After a delay, and not during a freeze, update the clock, run a callback, and flush the output."""
+        """Run `callback` after `delay_ms`, or after the freeze if the server is frozen then.
+
+        The clock is updated before the call, and the output is flushed after it.
+        """
         return LoopTimer(self.loop, self.freezer, self.work, delay_ms, callback, args)
 
     def call_soon(self, callback: Callable[..., object], *args: Any) -> None:
@@ -429,7 +432,10 @@ class Server:
         return self.stopping.shutdown(save=save, now=now, force=force)
 
     def crash(self, signal_name: str, message: str) -> None:
-        """End by signal `signal_name`, or with exit code 1 if that is empty, without saving or replying."""
+        """Log `message` and simulate a crash: end the server without saving or sending pending replies.
+
+        The program is to end by the signal `signal_name`, or with exit code 1 if the name is empty.
+        """
         self.log.warning(message)
         self.stopping.kill(-signal.Signals[signal_name] if signal_name else 1)
 
@@ -454,7 +460,7 @@ class Server:
         self.disk.replace_content(self.config.path("aclfile"), content)
 
     def secret_bits(self, count: int) -> int:
-        """An unpredictable number of `count` random bits, or one from `random_source` if that was given."""
+        """An integer of `count` random bits: secure ones, unless the server was given a `random_source`."""
         return self._secret_random.getrandbits(count)
 
     def information(self) -> dict[str, str]:

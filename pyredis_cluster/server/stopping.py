@@ -35,7 +35,7 @@ class Stopping:
         self._postponed_signal = ""
         """The name of a signal that arrived while the periodic tasks were paused, or empty.
 
-        The server shuts down when they run again, because in Redis such a task does that.
+        The server shuts down when the tasks resume, because Redis handles such signals in a periodic task.
         """
         server.cron.every(0, self._take_postponed_signal)
         self.exit_code = 0

@@ -46,7 +46,10 @@ _NOT_LOADED = CommandError("ERR Error trying to load the AOF files, check server
 class _Mode(Enum):
     OFF = "off"
     WAITING = "waiting"
-    """The first base is being written. Changes go to a temporary increment; no file has all data yet."""
+    """The first base file is being written, so the AOF does not hold the whole dataset yet.
+
+    Changes go to a temporary incremental file meanwhile.
+    """
     ON = "on"
 
 
@@ -154,7 +157,8 @@ class AppendOnlyFile(AppendOnly):
 
         source = AofSource(server, self.directory)
         if is_replica(state):
-            # Do not load in slices: commands that the primary sends between two slices would be lost.
+            # A replica loads the AOF in one blocking call. If it served sockets during loading, the commands
+            # that its primary sends meanwhile would be lost.
             server.loading.load_from(source, ended)
         else:
             server.loading.begin_from(source, total, ended, abandon=source.abandon)
@@ -303,8 +307,8 @@ class AppendOnlyFile(AppendOnly):
                 "AOF was enabled but there is already an AOF rewriting in background. Stopping "
                 "background AOF and starting a rewrite now."
             )
-            # Cancelling the rewrite may start a waiting job, such as a full sync. So check for a running
-            # background job only afterwards.
+            # Cancelling the rewrite may start a waiting job, such as a full sync. So `background.is_active`
+            # must be checked after this call.
             background.cancel()
         if background.is_active:
             self._rewriter.is_scheduled = True
@@ -402,7 +406,7 @@ class AppendOnlyFile(AppendOnly):
         self._delayed.release_group()
 
     def _changed(self) -> None:
-        """Refuse write commands if the AOF has an error, else allow them. Send replies that need not wait.
+        """Refuse write commands while the AOF has an error. Send the delayed replies if no fsync is pending.
 
         Called after each fsync in the background, and when write errors begin or end.
         """

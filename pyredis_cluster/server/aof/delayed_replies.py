@@ -70,7 +70,8 @@ class DelayedReplies:
         group, self._closed = self._closed, {}
         for session, wires in group.items():
             if session.is_closing and session in self._open:
-                # The connection is closed after its next output, so all its output must be sent together.
+                # This connection closes after its next write, which would drop the output that still waits
+                # for the next sync. So delay this output too, and send both together.
                 self._open[session] = wires + self._open[session]
             else:
                 self._send(session, wires)

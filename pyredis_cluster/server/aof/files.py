@@ -32,7 +32,7 @@ class AofFiles:
         self._other_size = 0
         """Bytes of all files except the one that is being written."""
         self.base_size = 0
-        """Bytes of all files after the last rewrite, from which growth is measured."""
+        """The size of the AOF after the last rewrite, in bytes. Automatic rewrites measure growth from it."""
 
     @property
     def size(self) -> int:
@@ -77,7 +77,7 @@ class AofFiles:
     def _make_safe(self) -> bool:
         """Sync incremental files that the previous process may not have synced. Return False for an error.
 
-        Clients can read the loaded data now, so a power failure must not remove it any more.
+        Clients may read the data that was loaded from these files, so it must survive a power failure.
         """
         directory = self._directory
         try:

@@ -42,9 +42,10 @@ _OF_OTHER_VERSIONS: Final = {
     **dict.fromkeys(("hsetex", "hpexpireat"), b"ERR"),
     "xadd": b"ERR Invalid stream ID",
 }
-"""By command: the start of the error that it gives for an option or payload of another server version.
+"""Maps a command name to the prefix of the error that it returns for another version's option or payload.
 
-Redis skips such a command, and its next rewrite makes the loss permanent. This server refuses to start.
+If a command in the AOF fails with that error, this server refuses to start. Redis skips the command, and its
+next rewrite makes the data loss permanent.
 """
 
 
@@ -157,7 +158,7 @@ class _FileSession(ReplaySession):
         failed: Callable[[Request, CommandError], None],
         pause: Callable[[], None],
     ) -> None:
-        """`pause` is called by scripts that run long. Other clients are served until it returns."""
+        """A long-running script in the AOF calls `pause`, which serves other clients before it returns."""
         super().__init__(state, NoConnection(), _SESSION_ID, failed)
         self._pause = pause
 
@@ -336,7 +337,10 @@ class _FileLoading:
         return f"{text} at offset {valid_up_to}: restore it from a backup, or {self._how_to_cut(valid_up_to)}"
 
     def _how_to_cut(self, size: int) -> str:
-        """Instructions for cutting off the damaged end of the file with Python, which every user has."""
+        """The advice, for the log, to truncate the damaged file to `size` bytes.
+
+        It gives a Python command, because every user of this server has Python.
+        """
         path = self._directory.path(self._name)
         return (
             "make a copy of the file and drop all commands from there on: "

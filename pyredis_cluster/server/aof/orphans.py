@@ -74,7 +74,7 @@ class _NoData:
         """Ignore the expected number of keys."""
 
     def aux(self, name: bytes, value: bytes) -> None:
-        """Ignore notes about the server that wrote the snapshot."""
+        """Ignore an AUX field of the snapshot, such as the version of the server that wrote it."""
 
     def entry(
         self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None

@@ -187,7 +187,8 @@ class Rewriter:
         server = self._server
         if server.background.is_active:
             return False
-        # Write pending changes to the old incremental file, as the new base file will contain them, too.
+        # Flush pending changes to the old incremental file. The new base file will include them, so they must
+        # not go to the new incremental file.
         server.state.deliver_effects()
         if not self._directory.make() or not self._begin():
             self.last_status_ok = False
@@ -215,7 +216,7 @@ class Rewriter:
         return Snapshot(state.keyspace, CommandsFormat(state.function_libraries, unix_s=unix_s))
 
     def write_at_once(self, path: str) -> bool:
-        """Write the first base to `path` before this returns, when the server starts without AOF files.
+        """Write the first base file to `path` synchronously. Used when the server starts without AOF files.
 
         Return False for an error, which is logged.
         """

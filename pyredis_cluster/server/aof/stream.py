@@ -37,7 +37,7 @@ class AofStream:
         self._has_timestamps = self._config.flag("aof-timestamp-enabled")
 
     def forget_selected(self) -> None:
-        """Write a SELECT before the next change, because each file is loaded into database 0 at first."""
+        """Put a SELECT before the next change, because loading starts each AOF file in database 0."""
         self._selected = _NONE_SELECTED
 
     def write(self, batch: Batch) -> None:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class WriteTimer:
-    """Measures writes: `elapsed_ns` is the total duration of the writes to files that `timed` returned."""
+    """Measures the time spent writing to the files that `timed` wraps. `elapsed_ns` is the total."""
 
     def __init__(self, monotonic_ns: Callable[[], int]) -> None:
         self.monotonic_ns = monotonic_ns

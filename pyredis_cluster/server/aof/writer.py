@@ -77,9 +77,9 @@ class AofWriter:
         self._last_error_log_ms = -_LOG_INTERVAL_MS
         self._last_retry_ms = 0
         self.position = 0
-        """Bytes passed to `append` since the start, for all files."""
+        """The total number of bytes passed to `append`. It is not reset when a new file is opened."""
         self.synced_position = 0
-        """How many of these bytes are synced."""
+        """How many of the bytes passed to `append` are synced to disk."""
         self.size = 0
         """The size of the current file."""
         self.delayed_syncs = 0
@@ -104,7 +104,7 @@ class AofWriter:
 
     @property
     def is_committing(self) -> bool:
-        """Whether an fsync is running, or changes wait for an fsync that is allowed now."""
+        """Whether an fsync is running, or there is unsynced data and `may_sync` allows an fsync now."""
         return self._outstanding > 0 or (self.synced_position != self.position and self._may_sync())
 
     @property
@@ -115,7 +115,7 @@ class AofWriter:
     def set_policy(self, policy: str) -> None:
         """Apply a value of `appendfsync`: `always`, `everysec` or `no`."""
         self._policy = policy
-        if policy == ALWAYS and not self._buffer:  # otherwise `tick` writes the buffer, then syncs
+        if policy == ALWAYS and not self._buffer:  # `tick` writes and syncs buffered data later
             self._sync_soon()
 
     def open(self, file: File, size: int = 0) -> None:
@@ -280,7 +280,9 @@ class AofWriter:
             self.write_error = None
 
     def _write_failed(self, error: OSError, expected: int) -> None:
-        """Handle a failed write: remove the part that was written, or if that fails, count it as written.
+        """Handle a failed write: truncate the file to remove any partly written data.
+
+        If truncating fails, that data stays in the file and counts as written.
 
         `expected` is the number of bytes that should have been written, for the log.
         """

@@ -40,7 +40,10 @@ class Clients:
         self.output_limits = OutputLimits(server.state, server.log, describe)
         self.keepalive_s = 0
         self.query_limit_bytes = 1 << 30
-        """When a client has sent more than this without a reply, the size of its request is checked."""
+        """The threshold for checking a client against `client-query-buffer-limit`.
+
+        The check runs once the client has sent more than this many bytes without getting a reply.
+        """
 
     def refusal_of(self, transport: asyncio.Transport) -> CommandError | None:
         """The error for a refused connection, or None if it is accepted."""
@@ -165,7 +168,7 @@ def format_address(address: tuple[str, int]) -> str:
 
 
 def keep_alive(sock: socket.socket, interval_s: int) -> None:
-    """Let the system probe an idle connection after `interval_s`, and close it after three lost probes."""
+    """Enable TCP keepalive: probe after `interval_s` idle seconds, and close after three failed probes."""
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     between_s = max(interval_s // 3, 1)
     for option, value in (("TCP_KEEPIDLE", interval_s), ("TCP_KEEPINTVL", between_s), ("TCP_KEEPCNT", 3)):

@@ -26,15 +26,17 @@ if TYPE_CHECKING:
 
 
 _CHECK_OUTPUT_BYTES = 16384
-"""Smaller output is not checked against `client-output-buffer-limit`: Redis does not count its fixed reply
-buffer of this size."""
+"""The output size from which `client-output-buffer-limit` is checked.
+
+Redis has a fixed reply buffer of this size, which does not count towards the limit.
+"""
 
 _UNREAD_BYTES = 32 << 20
 
 _WAITS_FOR_OTHERS = gate.GATE_BLOCKED | gate.GATE_POSTPONED | gate.GATE_UNREAD
-"""While one of these bits is set, requests of the client are read although its earlier ones have not run yet.
+"""The `Session.gate` flags under which the server keeps reading from a client whose requests must wait.
 
-The earlier ones may wait for something that the client does only after it has sent all its requests, such as
+The requests may be waiting for something that the client does only after it has sent all of them, such as
 reading the replies. If the server stopped reading, both sides would wait forever.
 """
 
@@ -89,7 +91,7 @@ class ClientConnection(asyncio.Protocol):
         self._is_taking = True
         """Whether the send buffer is not full."""
         self._is_continuing = False
-        """Whether the event loop is already asked to call `_go_on`."""
+        """Whether a call of `_go_on`, which runs the waiting requests, is already scheduled."""
         self._close_after_flush = False
         self._unanswered_bytes = 0
         self._broken: tuple[ProtocolError, bytes] | None = None
@@ -185,7 +187,10 @@ class ClientConnection(asyncio.Protocol):
                 self._server.deliver_effects_soon()
 
     def _go_on_soon(self, session: Session) -> None:
-        """Let the event loop send some output, and then run the waiting requests, if they may run."""
+        """Schedule the client's waiting requests for the next event loop iteration, unless they are on hold.
+
+        The event loop can send some of the output before they run.
+        """
         if session.pending and not session.gate & gate.GATE_HOLD and not self._is_continuing:
             self._is_continuing = True
             self._server.loop.call_soon(self._go_on)
@@ -196,7 +201,7 @@ class ClientConnection(asyncio.Protocol):
         self._state.flush_outboxes()
 
     def _parse_one_by_one(self, data: bytes) -> list[Request]:
-        """Parse the requests of an unauthenticated client. AUTH changes the limits for the next request.
+        """Parse an unauthenticated client's data line by line, as AUTH raises the size limits of requests.
 
         Runs the requests up to a successful AUTH and returns the others. Raises ProtocolError.
         """
@@ -254,7 +259,7 @@ class ClientConnection(asyncio.Protocol):
         self._state.flush_outboxes()
 
     def _report_broken(self, session: Session) -> None:
-        """Send the reply to invalid data and close the connection, once all earlier requests have replies."""
+        """Reply with the protocol error and close the connection, once all earlier requests have replies."""
         if self._broken is None or session.is_closing:
             return
         if session.pending or session.gate & gate.GATE_HOLD:

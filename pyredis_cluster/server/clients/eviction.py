@@ -65,8 +65,8 @@ class ClientEviction:
         before = self._sizes.get(session, 0)
         self._total_bytes += size - before
         if _class_of(size) != _class_of(before):
-            # Clients are grouped by memory use (size classes). Move this one to the end of the dict, because
-            # within a class, clients are evicted in the order in which they entered it.
+            # The client's memory use has moved it to another size class. Re-insert it at the end of the dict,
+            # because the clients of a class are evicted in the order in which they entered it.
             self._sizes.pop(session, None)
         self._sizes[session] = size
 

@@ -103,8 +103,8 @@ class OutputLimits:
         limit = self._limits[kind]
         hard_bytes = limit.hard_bytes
         if hard_bytes and kind == "slave":
-            # A replica may always have as much unsent data as the backlog holds, since it could request
-            # that data again immediately.
+            # A replica's hard limit is at least the backlog size. If it were disconnected for less unsent
+            # data, it could request the same data again at once with a partial sync.
             hard_bytes = max(hard_bytes, self._state.config.integer("repl-backlog-size"))
         if hard_bytes and pending_bytes >= hard_bytes:
             self._close(connection, session)

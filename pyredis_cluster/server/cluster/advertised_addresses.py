@@ -1,4 +1,4 @@
-"""The node addresses that clients are told, which `cluster-announce-to-clients` can change."""
+"""Chooses the node addresses that are reported to clients, according to `cluster-announce-to-clients`."""
 
 from __future__ import annotations
 

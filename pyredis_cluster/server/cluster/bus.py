@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _ALL_TYPES = -2
 _LINK_OVERHEAD_BYTES = 48
-"""The size of an empty send queue in CLUSTER LINKS."""
+"""The size in bytes that CLUSTER LINKS reports for the send buffer of a link with no unsent data."""
 
 
 class Bus:
@@ -129,7 +129,7 @@ class Bus:
                     self.core.link_over_limit(link_id, used_bytes)
 
     def buffer_of(self, link_id: int) -> tuple[str, int]:
-        """The `events` and the size of the send buffer of a link, as CLUSTER LINKS shows them."""
+        """A link's `events` field (`r`, `rw` or empty) and the size of its send buffer, for CLUSTER LINKS."""
         link = self._links.get(link_id)
         if link is None:
             return "", sum(map(len, self._early.get(link_id, ()))) + _LINK_OVERHEAD_BYTES
@@ -289,7 +289,7 @@ class BusLink(asyncio.Protocol):
     def pause_writing(self) -> None:
         """Called by asyncio when the send buffer is full.
 
-        Stops reading, as messages would cause more replies.
+        Stops reading from the link, because replies to further messages would add to the buffer.
         """
         self._is_writable = False
         self.update_reading()

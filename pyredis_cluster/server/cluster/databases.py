@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def across_databases(query: Query, session: Session, argv: list[bytes]) -> Query:
-    """A copy of `query`, the input for deciding on a redirection, that counts existing and missing keys.
+    """Return a copy of the redirection query `query` that counts the request's existing and missing keys.
 
     Each key is looked up in the database that will be selected when its command runs. For a transaction, only
     EXEC knows these databases, so keys are not looked up when a request is queued. With MOVE, or COPY to

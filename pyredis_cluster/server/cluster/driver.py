@@ -149,7 +149,7 @@ class ClusterDriver(Cluster):
         """Copy the primary's migrating and importing slot states after a full sync. Only Valkey does this."""
 
     def wake(self) -> None:
-        """Read the bus again after a freeze, and ask other nodes for changes before clients are served."""
+        """After a freeze, resume the bus and ask other nodes for cluster changes before serving clients."""
         self._state.update_time()
         self.core.wake()
         self.bus.thaw()
@@ -190,7 +190,10 @@ class ClusterDriver(Cluster):
         }
 
     def flush(self) -> None:
-        """Do what the cluster logic has requested: save nodes.conf, then send messages, then do the rest."""
+        """Carry out the pending actions of the cluster logic (`ClusterCore`).
+
+        nodes.conf is saved before messages are sent. Then links are closed and opened, and events applied.
+        """
         self._is_flush_due = False
         if self.bus.is_closed:
             return

@@ -1,7 +1,8 @@
 """Turns the changes of a cluster node into maintenance notifications for its clients.
 
-Clients relax their timeouts from SMIGRATING to SMIGRATED, and some count both. So each SMIGRATING is followed
-by exactly one SMIGRATED. If the slots did not move, SMIGRATED names this node as their target.
+A client relaxes its timeouts when it gets the notification SMIGRATING, and restores them on SMIGRATED. Some
+clients count the notifications to pair them, so each SMIGRATING is followed by exactly one SMIGRATED. If the
+slots did not move, SMIGRATED names this node as their target.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class ClusterMaintenance:
         self._migrating = 0
         self._is_failing_over = False
         self._open_moves: list[int] = []
-        """The slots of each SMIGRATING that has no SMIGRATED yet."""
+        """One slot bitmap for each SMIGRATING notification whose SMIGRATED has not been sent yet."""
 
     def update(self) -> None:
         """Notify clients of failovers and slot migrations that have begun or ended since the last call."""

@@ -1,8 +1,8 @@
 """The file nodes.conf, which a node locks and replaces atomically.
 
-Moving a slot takes two saves on its source and two on its destination. They change only the lines of these
-two nodes. So these lines come first, padded with spaces to one sector, which `SystemLockedFile` can overwrite
-quickly. Redis accepts lines in any order, and ignores spaces at their ends.
+Migrating a slot saves the file twice on the source node and twice on the target node. These saves change only
+the lines of those two nodes. So the two lines come first, padded with spaces to one disk sector, which
+`SystemLockedFile` can overwrite quickly. Redis accepts lines in any order, and ignores trailing spaces.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class NodesFile:
         self._name = name
         self._file = self._lock(disk, path)
         self._partner_id = ""
-        """The node to or from which the latest slot was moved."""
+        """The id of the other node in this node's latest slot migration."""
         self._prepared: str | None = None
         self._must_sync = False
 
@@ -74,7 +74,10 @@ class NodesFile:
         raise NodesFileError(f"Loading the cluster node config from {self._name}: {reason}")
 
     def prepare(self, text: str, *, fsync: bool) -> None:
-        """Set the text for `write_prepared`. It is synced if any call since the last write set `fsync`."""
+        """Store `text` as the content that the next `write_prepared` writes to nodes.conf.
+
+        That write is synced to disk if any call of `prepare` since the last write had `fsync` set.
+        """
         self._prepared = text
         self._must_sync |= fsync
 

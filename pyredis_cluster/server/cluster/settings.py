@@ -50,7 +50,7 @@ _DETAILS = {
     "cluster-announce-client-tls-port": (wire.Detail.TLS_PORT, "valkey-9.0.0"),
     "availability-zone": (wire.Detail.ZONE, "valkey-9.1.0"),
 }
-"""For each directive: the value that it announces to other nodes, and the first release that does so."""
+"""Maps a directive to the bus message field that announces its value, and to the first release with it."""
 _SINCE = {
     "sends_extensions": "7.0.0",
     "finds_shard_slots": "7.4.0,valkey-8.0.0",

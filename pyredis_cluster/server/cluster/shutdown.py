@@ -23,8 +23,8 @@ class ShutdownModifiers:
         stopping.on_signal.append(self.plan)
         stopping.on_resume.append(self.plan)
         stopping.before_saving.insert(0, self._may_stop)
-        # The request that a replica take over is part of the replication stream. So it must be added before
-        # the shutdown callback that sends the rest of that stream.
+        # The failover request is sent to the replica in the replication stream. So this callback must run
+        # before the one that flushes the stream at shutdown.
         stopping.on_stop.insert(0, self._name_successor)
 
     def plan(self, modifiers: Collection[str] = ()) -> None:

@@ -40,9 +40,9 @@ class WireFault(Fault):
         return self.trouble.describe()
 
     def concerns(self, wire: str, peer: tuple[str, int] | None) -> bool:
-        """Whether the fault affects connections to `peer` of the kind `wire`, such as `bus`.
+        """Whether the fault affects connections of the kind `wire`, such as `bus`, to the address `peer`.
 
-        If `peer` is None, connections that this server has accepted are meant.
+        `peer` is None for connections that this server has accepted.
         """
         trouble = self.trouble
         if trouble.wires and wire not in trouble.wires:

@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 def nodes_confs_of(configs: Iterable[Config], primary_count: int, random: Random) -> list[str]:
-    """The nodes.conf of each server. The first `primary_count` are primaries, the others their replicas."""
+    """The content of nodes.conf for each server in `configs`.
+
+    The first `primary_count` servers become primaries, and the others their replicas.
+    """
     return initial_nodes_confs([_new_node(config) for config in configs], primary_count, random)
 
 

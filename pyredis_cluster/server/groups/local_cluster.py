@@ -109,7 +109,7 @@ class LocalCluster:
         return all(ended)
 
     async def wait_until_stopped(self) -> None:
-        """Wait until no server runs any more. Servers may be replaced meanwhile."""
+        """Wait until all servers have stopped, including servers that replace others during the wait."""
         while running := [server for server in self.servers if not server.stopped.is_set()]:
             await running[0].stopped.wait()
 

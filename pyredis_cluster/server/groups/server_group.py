@@ -51,7 +51,7 @@ class Member(Protocol):
         """Start the server again, with the data on its disk. Raises StartError."""
 
     def pause(self, seconds: float = math.inf) -> None:
-        """Let the server neither read nor send anything for a time."""
+        """Freeze the server for `seconds`, so that it neither reads nor sends anything."""
 
     def resume(self) -> None:
         """Let the server continue after `pause`."""

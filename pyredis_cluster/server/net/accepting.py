@@ -135,8 +135,9 @@ class TaskAccepting(Accepting):
             self._serve(connection)
 
     def pause(self) -> None:
-        """Do nothing, because an accept that has begun cannot be taken back. A frozen server reads nothing
-        from the new connections anyway.
+        """Do nothing, because a pending `accept` cannot be cancelled.
+
+        This is harmless: a frozen server does not read from the new connections.
         """
 
     def resume(self) -> None:

@@ -21,13 +21,16 @@ from typing import Any
 _READ_BYTES = 65536
 _ROUNDS_PER_DISPATCH = 16
 _DISPATCH_S = 0.005
-"""The time limit for polling sockets again in one callback, so that timers still run under heavy load."""
+"""How long one callback may keep polling for ready sockets. The limit lets timers run under heavy load."""
 _SOCKETS_PER_ROUND = 16
 """How many sockets are read before the replies to them are sent. Sending replies together wakes the client
 process only once. With a higher limit, the client process would wait too long for its first reply."""
 
 _FEW_SOCKETS = 3
-"""So few ready sockets may be those of one client that relies on the order of its requests across them."""
+"""With at most this many ready sockets, epoll is polled once more to keep requests in order of arrival.
+
+A few sockets may all belong to one client that relies on the order of its requests across them.
+"""
 
 _EPOLLIN = 1
 _EPOLLOUT = 4
@@ -73,7 +76,7 @@ class Poller:
     def remove(self, fd: int) -> None:
         """Stop watching a socket for good, because it is about to be closed."""
         del self._transports[fd]
-        with contextlib.suppress(FileNotFoundError):  # it was ignored
+        with contextlib.suppress(FileNotFoundError):  # `ignore` has already unregistered the socket
             self._epoll.unregister(fd)
 
     def close(self) -> None:
@@ -106,8 +109,8 @@ class Poller:
     def _dispatch(self) -> None:
         """Serve all ready sockets in groups: read and run the requests of a group, then send its replies.
 
-        The first reply wakes the client process, which is expensive. Replies that follow immediately find it
-        awake. The method polls again while sockets are ready, up to a limit, because an iteration of the
+        Replies are sent together because waking the client process is expensive, and only the first reply has
+        to wake it. The method polls again while sockets are ready, up to a limit, because an iteration of the
         event loop costs as much as a request.
         """
         poll = self._epoll.poll
@@ -179,8 +182,8 @@ class EpollTransport(asyncio.Transport):
     def ready(self, events: int) -> None:
         """Handle events other than plain readability: the socket is writable, has failed or was closed."""
         if self._is_held:
-            # epoll reports the end of a connection again and again, even while reading is paused. So ignore
-            # the socket until `hold(False)`. The system keeps the peer's last requests until then.
+            # epoll keeps reporting a closed connection, even while reading is paused. So stop watching the
+            # socket until `hold(False)`. The kernel buffers the peer's last requests until then.
             self._is_ignored = True
             self._poller.ignore(self._fd)
             return

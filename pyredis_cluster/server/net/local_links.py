@@ -194,7 +194,7 @@ class LocalTransport(asyncio.Transport):
                 self._protocol.resume_writing()
 
     def get_write_buffer_size(self) -> int:
-        """The number of written bytes that the peer has not read and that would not fit in socket buffers."""
+        """By how many bytes the data that the peer has not read exceeds the simulated socket buffer."""
         return max(self.peer._inbox_bytes - _WINDOW_BYTES, 0)
 
     def pause_reading(self) -> None:

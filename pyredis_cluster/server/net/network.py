@@ -143,10 +143,10 @@ class Network:
 
         def look_up() -> None:
             address = resolved(host, True)
-            with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+            with contextlib.suppress(RuntimeError):  # the event loop is closed, so the result is not needed
                 self.loop.call_soon_threadsafe(done, host, address)
 
-        # A daemon thread does not delay the end of the program, as a thread of the event loop would.
+        # Use a daemon thread, because a thread of the event loop's executor would delay the program's exit.
         threading.Thread(target=look_up, daemon=True).start()
 
     def before_send(self, call: Callable[[], None]) -> None:

@@ -8,8 +8,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.replication.replica_output import ReplicaOutput
 
 _PIECE_BYTES: Final = 128 * 1024
-"""The size of one write. `EpollTransport` delays only smaller writes, so it reports immediately when the
-connection is full."""
+"""The size of one write to a replica.
+
+`EpollTransport` queues only smaller writes. It sends one of this size at once, so a full connection is
+detected immediately.
+"""
 
 
 class BulkTransfer:

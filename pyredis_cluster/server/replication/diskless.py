@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class DisklessTransfer:
-    """Sends the pieces of a snapshot to all replicas in `outputs`, and waits for them."""
+    """Sends a snapshot piece by piece to all replicas in `outputs`, at the speed of the slowest one."""
 
     def __init__(
         self,

@@ -60,7 +60,7 @@ class FullSync:
         self._path = ""
         """The path of the snapshot for replicas. CONFIG SET may change `dbfilename` during the sync."""
         self._has_file = False
-        """Whether `rdb-del-sync-files` removes the file when no replica needs it any more."""
+        """Whether a full sync has written an RDB file to delete after use (`rdb-del-sync-files`)."""
         self._bulk: dict[ReplicaOutput, BulkTransfer] = {}
         self._jobs.on_end.append(self.start_pending)
 
@@ -158,7 +158,7 @@ class FullSync:
             self._start_on_disk(outputs)
 
     def _set_up(self, output: ReplicaOutput, offset: int) -> None:
-        """Tell a replica that the snapshot ends at `offset`, where the stream continues (+FULLRESYNC)."""
+        """Begin a replica's full sync: send +FULLRESYNC with `offset`, the snapshot's replication offset."""
         replica = output.replica
         replica.begin_full_sync(offset)
         self._forget_selected()
@@ -263,7 +263,7 @@ class FullSync:
             self._diskless.drained(output)
 
     def has_taken_all(self, output: ReplicaOutput) -> None:
-        """Called when a replica acknowledges an offset, so it must have received the whole snapshot."""
+        """Record that a replica has the whole snapshot, as its REPLCONF ACK has just proved."""
         if self._diskless is not None and output in self._diskless.outputs:
             self._diskless.acknowledged(output)
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _SYNC_EVERY_BYTES: Final = 8 << 20
 
 Done = Callable[[int | None], None]
-"""Called with the database that the following stream starts in, or with None if loading has failed."""
+"""Called after loading with the database in which the replication stream starts, or None after a failure."""
 
 
 class IncomingData:
@@ -328,8 +328,8 @@ class IncomingData:
 def _free(keyspace: Keyspace) -> None:
     """Delete the data of a keyspace that is no longer used.
 
-    Otherwise only the garbage collector could free it, because a keyspace and its databases refer to each
-    other. But many objects that exist after loading are exempted from garbage collection.
+    Reference counting cannot free it, because a keyspace and its databases refer to each other. The garbage
+    collector may never free it either, because `gc.freeze` exempts the objects that exist after loading.
     """
     for database in keyspace.databases:
         database.clear()

@@ -237,5 +237,5 @@ class PrimaryStream(Connection):
 
 
 def _is_plain(wire: bytes) -> bool:
-    """Whether the data consists only of requests: no line ends between them, and no empty requests."""
+    """Whether `wire` consists only of requests, without blank lines or empty requests (`*0`) between them."""
     return wire[0] == _STAR and b"*0" not in wire and b"\n\n" not in wire and b"\n\r\n" not in wire

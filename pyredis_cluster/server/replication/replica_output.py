@@ -1,7 +1,7 @@
 """Sends data and the replication stream to one replica.
 
-The stream is read from the backlog, as far as the connection accepts it, so a slow replica needs no buffer of
-its own except that of its socket.
+The stream is read from the backlog only as fast as the connection accepts it. So a slow replica needs no
+buffer besides that of its socket.
 """
 
 from __future__ import annotations
@@ -21,8 +21,11 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.clients.connection import ClientConnection
 
 _PIECE_BYTES: Final = 128 * 1024
-"""The size of one write. `EpollTransport` delays only smaller writes, so it reports immediately when the
-connection is full."""
+"""The size of one write to a replica.
+
+`EpollTransport` queues only smaller writes. It sends one of this size at once, so a full connection is
+detected immediately.
+"""
 
 
 class ReplicaOutput(Output):

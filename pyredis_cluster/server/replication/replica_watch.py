@@ -48,7 +48,7 @@ class ReplicaWatch:
         self.count_good()
 
     def alone_now(self) -> None:
-        """Start to count the time of `repl-backlog-ttl`, because there is no replica now."""
+        """Start the `repl-backlog-ttl` countdown, because no replica is connected now."""
         self._alone_since_ms = self._state.keyspace.now_ms
 
     def _tick(self, now_ms: int) -> None:

@@ -45,7 +45,7 @@ class Replicas(interface.Replicas):
         self._config = server.config
         self._log = server.log
         self._known: dict[Session, Replica] = {}
-        """The data that clients have sent by REPLCONF. Clients become replicas only with PSYNC or SYNC."""
+        """The REPLCONF settings of each client. A client becomes a replica only with PSYNC or SYNC."""
         self._outputs: dict[Session, ReplicaOutput] = {}
         """The connections of the replicas."""
         self._wants_acknowledgements = False

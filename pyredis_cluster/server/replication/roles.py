@@ -38,7 +38,10 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         self._failover = Failover()
         self._link = PrimaryLink(server, self._side, self)
         self._awaited_disk_offset: int | None = None
-        """The offset to acknowledge once more when the AOF is synced up to it; None if there is none."""
+        """An offset that was acknowledged to the primary before the AOF was synced up to it, or None.
+
+        It is acknowledged again after that sync.
+        """
         state.replication_roles = self
         server.append_only.on_synced.append(self._disk_synced)
         server.persistence.on_history = self._history_loaded

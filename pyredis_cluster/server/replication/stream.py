@@ -1,4 +1,4 @@
-"""Writes the replication stream, keeps its end in the backlog, and sends it to replicas.
+"""Writes the replication stream, keeps its most recent part in the backlog, and sends it to replicas.
 
 The stream of a primary consists of the changes of its clients, and of commands such as PING. A replica passes
 on the stream of its primary unchanged.
@@ -130,8 +130,8 @@ class ReplicationStream:
     def drop(self) -> None:
         """Remove the backlog.
 
-        Without a backlog, the offset no longer counts bytes. So the replication id is changed, too, and no
-        replica can continue from a wrong offset.
+        This also changes the replication id. Without a backlog the offset no longer counts bytes, so no
+        replica may use it for a partial sync.
         """
         self._state.deliver_effects()
         self._state.replication.change_id(self._state.random)

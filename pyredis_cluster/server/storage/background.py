@@ -1,4 +1,4 @@
-"""Writes a snapshot in slices, while the server serves clients.
+"""Background jobs, which write a snapshot in short time slices while the server keeps serving clients.
 
 These jobs take the place of Redis's child processes. As Redis has at most one child, only one job runs at a
 time: writing an RDB file, rewriting the AOF, a full sync, or sending the keys of migrating slots.
@@ -72,7 +72,7 @@ class _Job:
         self.is_paused = False
         self.timer: Timer | None = None
         self.keys_delayed = 0
-        """For how many of the written keys the job has already waited as `rdb-key-save-delay` says."""
+        """The number of written keys for which `rdb-key-save-delay` has already been applied."""
 
 
 class BackgroundJobs:

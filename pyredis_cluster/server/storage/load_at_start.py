@@ -55,8 +55,8 @@ async def load_snapshot(server: Server, *, is_replica: bool) -> None:
     log.notice(f"DB loaded from disk: {(state.monotonic_ns() - started_ns) / 1e9:.3f} seconds")
     if server.loading.replication_note is not None and server.persistence.on_history is not None:
         server.persistence.on_history(server.loading.replication_note)
-    # Replicas that continue from this snapshot still have the expired keys, so the deletions must be
-    # propagated. That is only possible now, because the backlog did not exist during loading.
+    # Propagate the deletion of the keys that were dropped as expired during loading, because replicas that
+    # resume with a partial sync still have them. This had to wait until the backlog existed.
     if state.keyspace.propagate is not None:
         for database, key in expired:
             state.keyspace.propagate(database, [deletion(lazily=state.keyspace.lazy_free.expire), key])

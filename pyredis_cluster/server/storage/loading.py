@@ -50,9 +50,10 @@ def is_whole_message(error: Exception) -> bool:
 
 
 def library_adder(state: ServerState) -> Callable[[bytes], None]:
-    """A function that adds a function library, given its source. It raises CommandError for an invalid one.
+    """Return a callback that loads a Redis function library from its source code.
 
-    The error ends the loading: if the server ran on without the library, the next snapshot would not have it.
+    For an invalid library, the callback raises CommandError, which aborts the loading. If the server
+    continued without the library, its next snapshot would lose it.
     """
 
     def add(code: bytes) -> None:
@@ -97,14 +98,14 @@ class _Run:
         self.timer: Timer | None = None
         self.sink: KeyspaceSink | None = None
         self.reader: RdbReader | None = None
-        """The source, if it is RDB data, which may still be arriving."""
+        """The source if it is an `RdbReader`, whose data may still be arriving; otherwise None."""
         self.is_waiting = False
         """Whether the next slice was delayed because no complete key had arrived."""
         self.abandon: Callable[[], None] | None = None
 
 
 class Loading:
-    """Loads data into one server, and keeps the values of INFO about loading."""
+    """Loads data into one server, and keeps the loading statistics for INFO."""
 
     def __init__(self, server: Server) -> None:
         self._server = server

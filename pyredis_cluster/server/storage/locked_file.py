@@ -4,9 +4,9 @@ The lock is on the file itself, as in Redis, so neither Redis nor this program s
 other one uses. Redis loses the lock when it first saves and replaces the file. Here, each new file is locked
 before it replaces the old one.
 
-A new file takes a hundred times as long as a write to the existing one. So if only the first of several
-sectors changes, that sector is overwritten. This is atomic too: a signal does not interrupt a
-write within one page, and a disk writes a sector completely or not at all.
+Replacing the file takes a hundred times as long as writing to it. So if the file has several disk sectors and
+only the first one changes, that sector is overwritten in place. This is atomic too: a signal does not
+interrupt a write within one page, and a disk writes a sector completely or not at all.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ try:
 except ImportError:  # Windows has no flock
 
     def _lock(fd: int) -> None:
-        """Do nothing: on Windows, a second process with the same file is not detected."""
+        """Do nothing, as Windows has no `flock`. A second process that uses the same file is not detected."""
 
 else:
 

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Disk, File
 
 _SYNC_EVERY_BYTES: Final = 4 << 20
-"""Data between two early syncs. A single sync at the end of a large file would block other disk accesses."""
+"""The number of bytes written between two incremental fsyncs (`rdb-save-incremental-fsync`).
+
+A single fsync at the end of a large file would block other disk accesses.
+"""
 
 
 class RdbFile:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _RETRY_DELAY_S: Final = 5
-"""Seconds after a failure in which save points do not start another save."""
+"""How many seconds must pass after a failed save before a save point may start another one."""
 
 _MISCONFIGURED: Final = CommandError(
     "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. "

@@ -39,7 +39,10 @@ class CertificateWatch:
         """The serial number and the expiry time of each kind of certificate, for INFO."""
 
     def check(self, now_ms: int) -> None:
-        """Every `tls-auto-reload-interval` seconds, load changed files. Invalid ones are only logged."""
+        """Every `tls-auto-reload-interval` seconds, reload the certificates if their files have changed.
+
+        If the new files are invalid, the error is logged and the old certificates stay in use.
+        """
         interval_ms = 1000 * self._tls.config.integer("tls-auto-reload-interval")
         if not interval_ms or now_ms - self._checked_ms < interval_ms:
             return

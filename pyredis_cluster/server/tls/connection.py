@@ -16,7 +16,7 @@ _FLUSH_BYTES: Final = 1 << 20
 """During a large write, encrypted data is sent each time it exceeds this size, and not only at the end."""
 
 _REFUSAL_S: Final = 10.0
-"""The time limit for the handshake of a refused client, which can only get the error reply after it."""
+"""How long a refused client has to finish the TLS handshake, which is needed to send it the error reply."""
 
 _DECORATION: Final = re.compile(r"^\[[^]]*\] | \(_ssl\.c:\d+\)$")
 _UNREADABLE: Final = "it is not in PEM format, or its password is wrong"

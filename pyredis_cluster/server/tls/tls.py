@@ -22,7 +22,7 @@ _SWITCHES: Final = {
     REPLICATION: "tls-replication",
     SENTINEL: "tls-replication",
 }
-"""The directive that turns TLS on for each kind of connection between servers; the empty kind is MIGRATE."""
+"""Maps each kind of connection between servers to the directive that turns TLS on. MIGRATE has kind `""`."""
 
 
 class Tls:

@@ -56,7 +56,10 @@ class _LinkSession(ReplaySession):
 
 
 class Channel:
-    """The connection of one slot migration, with its parser and session. CLIENT LIST shows `flags`."""
+    """The connection of one slot migration, with its parser and session.
+
+    `flags` are the client flags that CLIENT LIST shows for the connection.
+    """
 
     def __init__(self, server: Server, job: Job, flags: bytes, wake: Callable[[], None]) -> None:
         self._server = server
@@ -68,7 +71,7 @@ class Channel:
         self._session = _LinkSession(state, self.link, state.new_session_id(), self._failed)
         self._session.link_flags = flags
         self.awaited_offset = 0
-        """The replication offset at which replicas and the AOF have the imported keys."""
+        """The replication offset that replicas and the AOF must reach to have all imported keys."""
 
     def write(self, data: bytes) -> None:
         """Send data to the other node."""
@@ -142,7 +145,8 @@ class Channel:
 
     def _take_message(self, message: bytes, arguments: list[bytes]) -> None:
         if message == b"SNAPSHOT-EOF":
-            # Valkey sends no SELECT before changes in database 0, whichever database its snapshot ended in.
+            # Select database 0 after the snapshot. Valkey assumes that the changes which follow start there,
+            # and sends no SELECT even if the snapshot ended in another database.
             self._session.call.db = self._state.keyspace.databases[0]
         self._job.received(message, arguments)
 

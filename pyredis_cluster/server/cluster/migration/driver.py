@@ -1,7 +1,7 @@
 """Does the I/O that the state machines of atomic slot migrations (jobs) request.
 
-Commands and connections only change a job or store data. The work is done by a timer, so it never happens in
-the middle of a transaction or script, nor while the server is frozen.
+Commands and network callbacks only update a job's state or buffer received data. A timer does the I/O, so it
+never happens in the middle of a transaction or script, nor while the server is frozen.
 """
 
 from __future__ import annotations
@@ -83,13 +83,13 @@ class MigrationDriver(SlotMigrations):
             job.heard_ms = now_ms
 
     def hold(self, name: str, on: bool) -> None:
-        """For tests: halt the export `name` before it pauses writes; with `on` false, resume it."""
+        """For tests: halt the outgoing migration `name` before it pauses writes; `on=False` resumes it."""
         self._held = self._held | {name} if on else self._held - {name}
         self._wake()
 
     @property
     def is_unused(self) -> bool:
-        """Whether there is no running migration, none in the history, and no test switch that halts them."""
+        """Whether no migration is running or recorded in the history, and no test option halts migrations."""
         return not (self.migrations.jobs or self.status() or self.prevents_pause or self.prevents_takeover)
 
     def release(self) -> None:
@@ -159,7 +159,8 @@ class MigrationDriver(SlotMigrations):
         for job in list(self._outflows):
             job.review()
             if job.outcome is Outcome.SUCCESS:
-                # Delete the migrated keys now. The usual clean-up of lost slots sends an event for each key.
+                # Delete the migrated keys now. Otherwise the general clean-up of lost slots would delete
+                # them, and send a keyspace event for each key.
                 self._carry_out(job)
         if self.migrations.jobs:
             self._wake()
@@ -190,7 +191,7 @@ class MigrationDriver(SlotMigrations):
             self._timer = self._server.call_later(delay_ms, self._work)
 
     def _work(self) -> None:
-        self._is_due = True  # the next run is scheduled below
+        self._is_due = True  # keeps `_wake` from scheduling a run; `finally` schedules the next one
         try:
             if not self._server.loading.is_active:
                 self._unapplied_peak = max(self._unapplied_peak, self._unapplied_bytes())
@@ -219,7 +220,7 @@ class MigrationDriver(SlotMigrations):
 
     def _advance(self, job: Job) -> None:
         if job.phase is Phase.WAITING_FOR_ACK and self._state.pauses.is_active:
-            return  # a new import writes to the replication stream, which must stand still during a pause
+            return  # a new import would write to the replication stream, which a client pause forbids
         self._carry_out(job)
         if job in self._outflows:
             self._outflows[job].regulate()

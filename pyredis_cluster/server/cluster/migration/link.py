@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 class Link(NoConnection, asyncio.Protocol):
     """The connection to the other node of a migration.
 
-    It only stores received data and its own state, then calls `wake`, because the server may be frozen or
-    paused.
+    Its callbacks only buffer received data, record the state of the connection, and call `wake`. The data is
+    processed later, because the server may be frozen or paused.
     """
 
     def __init__(self, wake: Callable[[], None]) -> None:
