@@ -17,9 +17,9 @@ _TOLD = re.compile(r"(?P<host>[^\s\"]+?)(?::(?P<shift>[+-]\d{1,5}))?")
 class AnnounceRule(NamedTuple):
     """A rule for the node addresses that clients get, for instance from CLUSTER SLOTS.
 
-    It is for clients that have connected to the server's address `via`, or for all clients if that is `*`.
-    Nodes on the server's host are shown at the address `host`, or with `same` at the address that the client
-    has connected to. `port_shift` is added to their ports.
+    The rule applies to clients that connected to the server's address `via`, or to all clients if `via` is
+    `*`. Nodes on the server's host are announced with the address `host`; if `host` is `same`, with the
+    address that the client connected to. `port_shift` is added to their ports.
     """
 
     via: str

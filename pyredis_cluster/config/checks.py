@@ -11,8 +11,8 @@ _NOT_IN_HOSTNAME = re.compile(r"[^A-Za-z0-9.-]").search
 _NOT_IN_NODENAME = re.compile(r"[!#$%&()*+:;<>?@\[\]^{|}~]").search
 _TEMPLATE_PIECE = re.compile(r"\{\{|\{(?P<variable>[^}]*)\}|(?P<text>[^{]+)")
 
-# The variables of proc-title-template, and whether each always has text. The title must not be empty, so it
-# needs plain text or a variable that always has text.
+# The variables of proc-title-template, each mapped to whether its value is always non-empty. The title must
+# not be empty, so a template needs literal text or one of these non-empty variables.
 _TITLE_VARIABLES = {
     "title": False,
     "listen-addr": True,
@@ -61,7 +61,7 @@ def human_nodename(name: str) -> None:
 
 
 def title_template(template: str) -> None:
-    """Accept text with known `{variable}`s, if the resulting title cannot be empty."""
+    """Refuse a `proc-title-template` that is malformed, has unknown variables, or may give an empty title."""
     at = 0
     title_is_empty = True
     while at < len(template):

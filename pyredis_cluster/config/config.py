@@ -89,7 +89,7 @@ class Config:
         """The absolute path of the file for CONFIG REWRITE; empty if the server was started without one."""
         self.is_sentinel = False
         self.users: list[tuple[bytes, ...]] = []
-        """The words after `user` on each such line, in order."""
+        """The arguments of each `user` line of the configuration, in order."""
         self.renamed_commands: list[tuple[bytes, bytes]] = []
         """Pairs of an old and a new name, in order. An empty new name removes the command."""
         self.modules: list[tuple[bytes, ...]] = []
@@ -252,7 +252,7 @@ class Config:
         return "Valkey" if is_valkey(self.version) else "Redis"
 
     def belongs_in_file(self, name: str) -> bool:
-        """Whether a configuration file that is written for this server may have the directive."""
+        """Whether a generated configuration file may contain `name`, given the emulated version."""
         is_overruled = name == ("redis-version" if is_valkey(self.version) else "valkey-version")
         directive = self.directives[name]
         is_known = directive.is_known(name, max(self.version, DEFAULT))
@@ -260,7 +260,7 @@ class Config:
 
     @property
     def release(self) -> str:
-        """The version number that clients are told, such as 7.2.5."""
+        """The version number that is reported to clients, such as 7.2.5."""
         return RELEASES[self.version]
 
     # Methods that change values

@@ -40,25 +40,25 @@ class Traits(TypedDict, total=False):
 
 @record(frozen=True)
 class Directive:
-    """A directive of redis.conf, and all that is known about it.
+    """The declaration of one redis.conf directive.
 
     `alias`             an older name, which is accepted like the current one
-    `alias_since`       the version that brought the alias, if it is newer than 6.2
+    `alias_since`       the version that introduced the alias, if it is newer than 6.2
     `immutable`         CONFIG SET refuses it; only the configuration file and the command line set it
     `protected`         CONFIG SET refuses it unless enable-protected-configs allows it
     `sensitive`         its value must not be shown in MONITOR, SLOWLOG or logs
-    `hidden`            CONFIG GET shows it by its exact name only
+    `hidden`            CONFIG GET shows it only for its exact name, not for a pattern
     `not_while_loading` CONFIG SET refuses it while a dataset is being loaded
-    `always_applied`    setting it to the same value again counts as a change: a certificate file may be new
+    `always_applied`    setting the same value again counts as a change, e.g. to reload a certificate file
     `acts`              False if the value is stored and shown, but has no effect on this server
-    `since`             the version that brought its name, if it is newer than 6.2: CONFIG of an older server
-                        knows it by its alias, or not at all
-    `hidden_since`      the version that hid it, if it is newer than 6.2
+    `since`             the version that introduced its name, if it is newer than 6.2; in older versions
+                        CONFIG accepts only its alias, if it has one
+    `hidden_since`      the version from which it is `hidden`, if it is newer than 6.2
     `before`            pairs of a version and the default before that version, the oldest first
     `later_kind`        a version, and the kind of value from that version on, if it was changed
     `later`             pairs of a version after 7.2 and the default from that version on, the oldest first
-    `prefers_alias`     the alias is the newer name, so CONFIG REWRITE writes that
-    `is_retired`        CONFIG no longer knows it, but files may still have it
+    `prefers_alias`     the alias is the newer name, so CONFIG REWRITE writes the alias
+    `is_retired`        CONFIG no longer accepts it, but configuration files may still contain it
     """
 
     name: str

@@ -24,7 +24,7 @@ NOTIFY_KEY_MISS = 1 << 11
 NOTIFY_MODULE = 1 << 13
 NOTIFY_NEW = 1 << 14
 NOTIFY_UNTOUCHED = 1 << 15
-"""Added to the class of an event that does not invalidate WATCH for the key."""
+"""A flag to combine with an event's class if the event must not invalidate WATCH or client-side caches."""
 NOTIFY_OVERWRITTEN = 1 << 16
 NOTIFY_TYPE_CHANGED = 1 << 17
 

@@ -26,7 +26,7 @@ _OCTAL = re.compile(rb"(?:[ \t\n\v\f\r]*([+-]?[0-7]+))?")
 
 
 class BadValue(ValueError):  # noqa: N818 - it is the value that is bad
-    """A value was refused. The message is Redis's, for CONFIG SET and for configuration files."""
+    """A directive's value is invalid. The message is Redis's error text, for CONFIG SET and for files."""
 
 
 class Line(NamedTuple):
@@ -43,7 +43,7 @@ class Kind(Generic[T]):
     """Parses, shows and rewrites the values of one directive."""
 
     multi = False
-    """Whether the directive has several words in redis.conf. In CONFIG SET they are one argument."""
+    """Whether the value may have several words. CONFIG SET passes all of them in one argument."""
 
     def parse(self, words: Sequence[bytes], current: T) -> T:
         """Parse the words of a value. Raises `BadValue`.

@@ -57,7 +57,8 @@ class ConfigFileError(Exception):
     def hint(self) -> str:
         """A sentence that helps to find the mistake in the line; empty if there is nothing to add.
 
-        It names a similar directive, a comment at the end of the line, or characters that look like others.
+        The hint suggests a directive with a similar name, or points out a trailing comment or a look-alike
+        character such as a non-breaking space.
         """
         if self.line is None:
             return ""
@@ -90,7 +91,7 @@ class ConfigFileUnreadableError(Exception):
 
 
 class SourceLine(NamedTuple):
-    """A configuration line without surrounding blanks, its number as Redis counts, and where it is from."""
+    """A stripped configuration line, with its source and the line number that Redis would report."""
 
     text: bytes
     number: int
@@ -206,14 +207,14 @@ class _Loader:
         self._check_user = check_user
         self._is_command = is_command
         self._seen: set[str] = set()
-        # Whether a `save` line adds to the earlier ones. After an included file it replaces them, as CONFIG
-        # SET does, because Redis then no longer knows that it is reading a file.
+        # Whether a `save` line adds to the earlier save points. After an `include`, it replaces them instead,
+        # as CONFIG SET does: Redis clears its "reading a file" state at the end of the included file.
         self._lines_add_up = True
         self._depth = 0
         self._renamed: dict[bytes, bool] = {}
         self._versioned: list[tuple[Directive, list[bytes], SourceLine]] = []
         self._version_directives: dict[str, str] = {}
-        """For each file and for the command line, the directive by which it has chosen a version."""
+        """For each file and the command line: which of `redis-version` and `valkey-version` it has set."""
 
     def take(self, lines: Iterable[SourceLine]) -> None:
         """Apply all lines to the configuration. Raises `ConfigFileError` for the first wrong one."""
@@ -229,7 +230,7 @@ class _Loader:
         self._lines_add_up = False
 
     def finish(self) -> None:
-        """Apply the lines whose check depends on the emulated version, which is certain only now.
+        """Apply the lines that were deferred until the emulated version was known. Call this method last.
 
         These are directives that are newer than the default version, and those whose accepted values differ
         between versions. Raises `ConfigFileError` for a wrong value, and for a directive that the emulated

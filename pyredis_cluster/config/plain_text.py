@@ -1,8 +1,9 @@
-"""Reads text files as they are saved by editors and on Windows, and text that was copied from web pages.
+"""Normalizes configuration text that was saved by an editor or on Windows, or copied from a web page.
 
-Redis reads configuration files as bytes. A byte-order mark, a non-breaking space or typographic quotes then
-make a line wrong that looks right, or become part of a password. Here such characters are replaced by the
-plain ones if only one meaning is possible. Other lines are refused, with a message that names the character.
+Redis reads configuration files as bytes. So a byte-order mark, a non-breaking space or typographic quotes can
+make a correct-looking line invalid, or become part of a password. This module replaces such characters by
+their ASCII equivalents if the meaning is unambiguous. Otherwise the line is refused, with a message that
+names the character.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _SPACES = frozenset(
 _INVISIBLE = frozenset(
     "\u00ad\u200b\u200e\u200f\u2060\ufeff\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"
 )
-"""Characters without width. Joiners are not among them, because emoji and several scripts need them."""
+"""Zero-width characters, except the joiners, which emoji and several writing systems need."""
 _DASHES = frozenset("\u2010\u2011\u2012\u2013\u2014\u2015\u2212")
 _QUOTES = {
     **dict.fromkeys("\u201c\u201d\u201e\u201f\u00ab\u00bb", '"'),
@@ -185,7 +186,7 @@ def odd_characters(line: bytes) -> str:
 
 
 def odd_option(word: str) -> str:
-    """For an option that begins with a long dash instead of `--`, a sentence that says so; else empty."""
+    """An error message if the command-line option `word` begins with a Unicode dash, not `--`; else empty."""
     if word[:1] not in _DASHES:
         return ""
     return f"{word} begins with {_name(word[0])}: options begin with two hyphens (--)."

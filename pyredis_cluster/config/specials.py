@@ -229,7 +229,10 @@ class ReplicaOf(Kind[tuple[str, int] | None]):
 
 
 class BacklogSize(Memory):
-    """A number of bytes. CONFIG SET raises it to at least `least`; a line in redis.conf may set less."""
+    """The value of `repl-backlog-size`, in bytes.
+
+    CONFIG SET replaces a value below `least` by `least`; a line in redis.conf may set a smaller value.
+    """
 
     def __init__(self, low: int, high: int, *, least: int) -> None:
         super().__init__(low, high)

@@ -1,7 +1,7 @@
-"""Work on large tables that is done in short steps, so that clients do not wait for it.
+"""Runs long tasks on large dicts and lists in short steps, so that clients are served in between.
 
-Only programs that do nothing but run servers have `Keyspace.chores`. Servers inside a test do such work at
-once.
+`Keyspace.chores` is set only in dedicated server processes. Servers that are embedded in a test run such
+tasks to completion at once.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from heapq import heappush
 from typing import Any, Final, Protocol
 
 MANY_KEYS: Final = 10_000
-"""Work on smaller tables takes about a millisecond at most, and is done at once."""
+"""Tables with fewer keys are processed at once, not in steps, since that takes a millisecond at most."""
 _KEYS_PER_STEP: Final = 250
 
 Table = dict[Any, Any] | list[Any]

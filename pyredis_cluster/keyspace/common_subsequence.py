@@ -1,9 +1,10 @@
 """Finds the longest common subsequence of two strings; if there are several, the one that Redis finds.
 
-The usual table has a cell `LCS(i, j)` for the length of the result of the first `i` and the first `j` bytes.
-One bit per cell is enough: `LCS(i, j)` is either equal to `LCS(i, j - 1)` or one greater, and bit `j` of row
-`i` is 0 if it is greater. With each row in one integer, a row takes a few operations (Hyyrö, "Bit-parallel
-LCS-length computation revisited", 2004). These bits are also enough to find the sequence by walking back.
+In the usual dynamic-programming table, `LCS(i, j)` is the length of the longest common subsequence of the
+first `i` bytes of one string and the first `j` bytes of the other. One bit per cell is enough: `LCS(i, j)` is
+either equal to `LCS(i, j - 1)` or one greater, and bit `j` of row `i` is 0 if it is greater. Each row is
+stored as one integer, and computed in a few operations (Hyyrö, "Bit-parallel LCS-length computation
+revisited", 2004). These bits are also enough to find the sequence by backtracking.
 """
 
 from __future__ import annotations

@@ -61,9 +61,10 @@ class Database:
         self.expires: dict[bytes, int] = {}
         """Maps each key that expires to its Unix time in milliseconds."""
         self.deadlines: list[tuple[int, bytes]] = []
-        """A heap of (Unix time in milliseconds, key).
+        """A heap of (expiry time as Unix time in milliseconds, key).
 
-        It contains outdated entries, and all of `expires` unless it is being rebuilt in steps.
+        It has an entry for every key in `expires`, except while it is being rebuilt in steps. It may also
+        have outdated entries, for keys that were deleted or whose expiry time changed.
         """
         self.slot_keys: list[dict[bytes, None] | None] | None = None
         """In cluster mode, the keys of each slot; None for an empty slot."""
@@ -239,8 +240,8 @@ class Database:
         if old is None:
             self.add(key, value)
         else:
-            # Overwriting a key counts as an access to it. So take over when or how often the old value was
-            # used, and then count this access.
+            # Overwriting a key counts as an access. Copy the old value's LRU time or LFU counter to the new
+            # value, and then record this access.
             value.lru = old.lru
             self._touch(value)
             self.values[key] = value
@@ -250,7 +251,10 @@ class Database:
                 self.notify_overwrite(key, old)
 
     def notify_overwrite(self, key: bytes, old: Value | None) -> None:
-        """Publish the events for the replacement of the whole value `old`, if the key had one."""
+        """Publish `overwritten`, and `type_changed` if the type differs, after `old` was replaced at `key`.
+
+        Does nothing if `old` is None or these events are disabled.
+        """
         if old is not None and self.keyspace.reports_overwrites:
             self.notify(key, NOTIFY_OVERWRITTEN | NOTIFY_UNTOUCHED, b"overwritten")
             if old.type_name != self.values[key].type_name:

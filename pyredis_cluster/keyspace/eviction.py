@@ -54,7 +54,8 @@ class Evictor:
         hidden = self._keyspace.hidden
         if hidden is None or picked is None or not hidden.hides(picked[1]):
             return picked
-        # Keys that are being imported must stay. Take the oldest other key instead.
+        # The picked key is in a slot that is being imported, so it must not be evicted. Pick the oldest key
+        # outside such slots instead.
         for db in self._keyspace.databases:
             for key in hidden.visible(db.expires if self._is_volatile else db.values):
                 return db, key

@@ -1,8 +1,9 @@
 """Deletes expired keys, and expired fields of hashes, that no client accesses.
 
 `Database.deadlines` is a heap, so each cycle finds exactly the expired keys, however many others there are. A
-cycle has a time limit; the next one continues. If the keyspace has a scheduler for background work
-(`Keyspace.chores`), a cycle runs in steps of one millisecond, and clients are served between them.
+cycle has a time limit, and leaves any remaining keys to the next cycle. If the keyspace has a scheduler for
+background work (`Keyspace.chores`), a cycle runs in steps of one millisecond, and clients are served between
+them.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
 
 _KEYS_PER_LOOK = 16
-"""The clock is read once for this many keys, because reading it costs about as much as expiring a few."""
+"""Number of keys between two checks of the time limit. Reading the clock costs as much as expiring a few."""
 _STEP_NS = 1_000_000
 _SAMPLES = 20
 _NEWEST_SHARE = 0.05
@@ -32,9 +33,9 @@ class ExpiryCycle:
         self._monotonic_ns = monotonic_ns
         self._next_database = 0
         self._left_ns = 0
-        """The time that a cycle which runs in steps may still take."""
+        """The remaining time budget of a cycle that runs in steps."""
         self.is_held = False
-        """Whether data is being loaded. A later command of the AOF may extend the life of an expired key."""
+        """Suspends cycles while data is loaded, as a later AOF command may extend an expired key's TTL."""
         self.stale_percentage = 0.0
         self.time_cap_reached_count = 0
         self.expired_keys = self.expired_fields = 0
@@ -50,16 +51,15 @@ class ExpiryCycle:
         """Delete keys and fields that have expired at `Keyspace.now_ms`.
 
         `after_each` is called after each key, and after each hash with expired fields. It propagates the
-        deletion to replicas and the AOF. This method stops after about
-        `budget_ns`. The next cycle begins with the database where this one stopped. O(d log n) for d expired
-        keys.
+        deletion to replicas and the AOF. This method stops after about `budget_ns`. The next cycle begins
+        with the database where this one stopped. O(d log n) for d expired keys.
         """
         if self.is_held:
             return
         chores = self._keyspace.chores
         if chores is None or budget_ns <= _STEP_NS:
             self._count_cycle(is_done=self._expire_for(budget_ns, after_each))
-        elif self._left_ns > 0:  # the previous cycle is still running, and takes over the time of this one
+        elif self._left_ns > 0:  # the previous cycle is still running: give it this cycle's time budget
             self._count_cycle(is_done=False)
             self._left_ns = budget_ns
         elif self._expire_for(_STEP_NS, after_each):

@@ -1,8 +1,8 @@
-"""Databases in which fields of hashes expire, as in Redis 7.4 and Valkey 9. Older versions don't import this.
+"""Databases in which hash fields expire, as in Redis 7.4 and Valkey 9. Not imported for older versions.
 
-As for keys, a heap of times shows which hashes have expired fields. Until the next expiry cycle, real servers
-keep most expired fields and hide them. Here any command that looks at the hash first deletes all that have
-expired, as if the cycle had just run. So HLEN never counts them.
+A heap of expiry times, like the one for keys, finds the hashes that have expired fields. Real servers keep
+most expired fields until the next expiry cycle, and hide them meanwhile. Here any command that accesses a
+hash first deletes its expired fields, as if the cycle had just run. So HLEN never counts them.
 """
 
 from __future__ import annotations
@@ -31,8 +31,9 @@ _STALE_DEADLINES = 64
 class TimedDatabase(Database):
     """A database that expires fields of hashes.
 
-    `field_deadlines` is a heap of (Unix time in milliseconds, key): when to look for expired fields in which
-    hash. `due_ms` has the time of each key's valid entry; all other entries are outdated.
+    `field_deadlines` is a heap of (Unix time in milliseconds, key); each entry schedules a check of that hash
+    for expired fields. `due_ms` maps each key to its current check time. Heap entries with any other time are
+    outdated.
     """
 
     __slots__ = ("due_ms", "field_deadlines")
@@ -121,7 +122,7 @@ class TimedDatabase(Database):
         self.delete_if_empty(key, value)
 
     def _report_expired(self, key: bytes, value: TimedHash, fields: list[bytes]) -> None:
-        """Propagate and publish that these fields were deleted from `value`."""
+        """Propagate HDEL for the deleted `fields` of the hash at `key`, and publish the event `hexpired`."""
         if (propagate := self.keyspace.propagate) is not None:
             for field in fields:
                 propagate(self.index, [b"HDEL", key, field])

@@ -1,4 +1,4 @@
-"""The access field of values under an LFU policy: 24 bits that tell how often a key is used.
+"""The meaning of `Value.lru` (the "access field") under an LFU policy: how often a key is used, in 24 bits.
 
     bits 8-23   minutes of Unix time, modulo 2**16, when the counter was last updated
     bits 0-7    a counter that grows with the logarithm of the accesses and decreases with time
@@ -22,7 +22,7 @@ def initial_frequency(now_s: int) -> int:
 
 
 class Frequency:
-    """Reads and updates access fields.
+    """Reads and updates the LFU access counter that each value stores in its access field, `Value.lru`.
 
     `log_factor` is the directive `lfu-log-factor`, `decay_time_min` is `lfu-decay-time`. A decay time of 0
     means that the counter never decreases.

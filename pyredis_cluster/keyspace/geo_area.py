@@ -1,4 +1,4 @@
-"""Finds the ranges of scores that cover a search area: the cell with its centre, and the cells around that.
+"""Finds the score ranges that cover a search area: the geohash cell of its centre, and the adjacent cells.
 
 Source: geohash_helper.c of Redis 7.2. Unsorted results of a search come in the order of these cells, so the
 cells must have the same order as in Redis.

@@ -25,7 +25,7 @@ class Polygon(Area):
 
     @classmethod
     def of(cls, vertices: Sequence[Point]) -> Polygon:
-        """The polygon with these vertices. Its centre is the point above their centre of gravity."""
+        """Create a polygon. Its centre is the 3D centroid of `vertices`, projected onto the globe."""
         x = y = z = 0.0
         for longitude, latitude in vertices:
             from_axis = cos(latitude * RADIANS)
@@ -49,7 +49,8 @@ class Polygon(Area):
     def score_ranges(self) -> list[tuple[int, int]]:
         """Ranges of scores (first, end) that contain the polygon, in Valkey's order."""
         if abs(self.latitude) >= MAX_LATITUDE:
-            # The vertices surround a pole, where the grid has no cell for the centre. Valkey finds nothing.
+            # The vertices surround a pole, so the centre is outside the geohash grid. Search all scores.
+            # (Valkey finds nothing in this case.)
             return [(0, 1 << 2 * STEPS)]
         return Area.score_ranges(self)
 

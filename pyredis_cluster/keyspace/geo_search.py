@@ -30,10 +30,13 @@ Found = tuple[float, Entry]
 """A member within an area: its distance to the centre in metres, and its entry (score, member)."""
 
 _LAST_PLACE = (1 << STEPS) - 1
-"""The last row and column. Only points exactly on the northern or eastern edge of the grid are beyond."""
+"""Index of the last row and column of the geohash grid.
+
+Only points exactly on the northern or eastern edge of the grid have a greater index.
+"""
 
 _FEW_MEMBERS = 1000
-"""Up to this number of members, whole cells are searched, because narrowing them first would cost more."""
+"""In an index of up to this many members, search whole cells: clipping them to the area would cost more."""
 _FIRST_BATCH = 32
 _BATCH = 4096
 

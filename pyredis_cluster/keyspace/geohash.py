@@ -1,9 +1,9 @@
-"""Places on Earth as numbers: the scores of geospatial indexes.
+"""Converts between coordinates and the geohash scores of geospatial indexes.
 
-A score interleaves 26 bits of latitude with 26 of longitude, that of longitude first. All scores that begin
-with the same bits lie in one cell of a grid.
+A score interleaves 26 bits of latitude with 26 bits of longitude; its highest bit is a longitude bit. All
+scores that begin with the same bits lie in one cell of a grid.
 
-Every step is in double precision and in the order of Redis, so that results agree to the last digit.
+All calculations use doubles and Redis's order of operations, so that results agree to the last digit.
 
 Sources: geohash.c and geohash_helper.c of Redis 7.2; the Web Mercator projection for the bounds.
 """
@@ -37,14 +37,14 @@ _ALPHABET = "0123456789bcdefghjkmnpqrstuvwxyz"
 _SPREAD_6 = [sum((number >> bit & 1) << 2 * bit for bit in range(6)) for number in range(64)]
 _SPREAD_12 = [low | high << 12 for high in _SPREAD_6 for low in _SPREAD_6]
 _SPREAD = [*_SPREAD_12, *(1 << 24 | low for low in _SPREAD_12), 1 << 26]
-"""For each number up to 2**13: its bits with a 0 inserted before each."""
+"""A table for interleaving: maps each number up to 2**13 to the number with bit i moved to bit 2 * i."""
 
 _SPLIT_6 = [
     sum((number >> 2 * bit & 1) << bit | (number >> 2 * bit + 1 & 1) << bit + 32 for bit in range(3))
     for number in range(64)
 ]
 _SPLIT = [low | high << 3 for high in _SPLIT_6 for low in _SPLIT_6]
-"""For each value of 12 score bits: the latitude's bits in the lower 32 bits, the longitude's above them."""
+"""A table for de-interleaving 12 score bits: latitude bits go to bits 0-5, longitude bits to 32-37."""
 
 
 def interleave(latitude: int, longitude: int) -> int:
@@ -127,7 +127,7 @@ def position_of(score: float) -> tuple[float, float]:
 
 
 def bits_of(score: float) -> int:
-    """A score as an unsigned integer. Scores that no point can have are converted as x86 processors do."""
+    """Convert a score to an unsigned 64-bit integer. Out-of-range scores give the same result as C on x86."""
     if 0 <= score < 9.2e18:
         return int(score)
     if score in (inf, -inf):

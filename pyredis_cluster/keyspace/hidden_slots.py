@@ -26,7 +26,7 @@ class HiddenSlots:
         self._overdue: dict[tuple[Database, bytes], None] = {}
 
     def hides(self, key: bytes) -> bool:
-        """Whether `key` is in one of the slots."""
+        """Whether `key` is hidden, because its slot is being imported."""
         return key_slot(key) in self.slots
 
     def visible(self, keys: Iterable[bytes]) -> Iterator[bytes]:

@@ -49,11 +49,12 @@ _MOST_ZEROS = 64
 """The longest run of zeros that takes one byte."""
 _MOST_VALUES = 4
 _MOST_JOINS = 5
-"""How many runs are looked at after a change, to join equal ones."""
+"""Maximum number of sparse runs that are checked after a change, to merge adjacent runs of equal value."""
 
 _VALUES = bytes((bits & -bits).bit_length() for bits in range(1 << murmur.LOW_BITS - 14))
-"""The value for a register, by the ten bits of the hash after the register's number. 0 if all ten are 0: then
-the value depends on the rest of the hash.
+"""Maps the ten hash bits after the register index to the register value, the position of the first set bit.
+
+The result is 0 if all ten bits are 0: then the value depends on the rest of the hash.
 """
 _LOW_MASK = (1 << murmur.LOW_BITS) - 1
 _MOST_HASHES = 4096
@@ -64,9 +65,12 @@ hashes: dict[bytes, int] = {}
 _HASHED_TOGETHER = 1024
 
 _XZERO = re.compile(rb"[\x40-\x7f].?", re.DOTALL)
-"""Matches two-byte runs. Search from the first run on, so that no second byte is taken for a first one."""
+"""Matches XZERO, the two-byte run of the sparse encoding.
+
+Start the search at the first run, so that the second byte of a run is never mistaken for the start of one.
+"""
 _LENGTHS = bytes(0 if 0x40 <= run < 0x80 else run + 1 if run < 0x40 else (run & 3) + 1 for run in range(256))
-"""By the first byte of a run: the number of its registers, or 0 if the run has a second byte."""
+"""Maps the first byte of a sparse run to the run's number of registers; to 0 for a two-byte run."""
 _LENGTH_OF = tuple(_LENGTHS)
 _LONG_BYTES = 1000
 """In a HyperLogLog above this length most runs take one byte, so that it pays to skip many at a time."""
@@ -408,8 +412,8 @@ def describe_runs(data: bytes | bytearray) -> bytes:
 def highest(left: bytes, right: bytes) -> bytes:
     """The larger value of each register of two HyperLogLogs, all compared at once in large integers."""
     ours, theirs = int.from_bytes(left, "little"), int.from_bytes(right, "little")
-    # Each register is a lane of eight bits. After the subtraction, the highest bit of a lane is set if the
-    # register of `left` is at least as large.
+    # Each register takes one byte of the integers. After the subtraction, the highest bit of a byte is set if
+    # the register of `left` is at least as large as the register of `right`.
     chosen = ((ours | _LANES_HIGH) - theirs & _LANES_HIGH) >> 7
     mask = (chosen << 8) - chosen
     return (ours & mask | theirs & ~mask).to_bytes(REGISTERS, "little")

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 _ROUNDS = 20
 _MOST_ELEMENTS = 100_000
-"""Redis adds 10,000,000, which would take this server half a minute."""
+"""Number of elements that the self-test adds. Redis adds 10,000,000, which would take half a minute here."""
 _STANDARD_ERROR = 1.04 / sqrt(hll.REGISTERS)
 
 

@@ -15,9 +15,9 @@ from pyredis_cluster.keyspace.types.value import Value
 
 SETTLED = 0
 RECORDING = 1
-"""Value of `unsettled` between commands while replicas or the AOF need all changes.
+"""The value of `Keyspace.unsettled` between commands while changes are propagated to replicas or the AOF.
 
-Then a command that has changed `dirty` must be propagated.
+In this state, every command that has changed `Keyspace.dirty` must be propagated.
 """
 UNSETTLED = 2
 
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Random
 
 ACCESS_CLOCK_MASK = (1 << 24) - 1
-"""Access times are compared by their lower 24 bits only.
+"""Mask for comparing access times (`Value.lru`) by their lower 24 bits only.
 
-Otherwise the access fields that a former LFU policy left could look like extremely old times.
+Otherwise the LFU counters that remain after a change of the eviction policy could look like very old times.
 """
 
 ChangeObserver = Callable[["Database", bytes, int, bytes], None]
@@ -90,9 +90,9 @@ class Keyspace:
         self.now_ms = 0
         self.lru_clock = 0
         self.unsettled = SETTLED
-        """UNSETTLED if the running command has left effects to propagate or clients to wake up."""
+        """Whether work remains after the running command: UNSETTLED if it must propagate or wake clients."""
         self.recording = SETTLED
-        """The value of `unsettled` between commands: RECORDING while replicas or the AOF need all changes."""
+        """The reset value of `unsettled`: RECORDING if replicas or the AOF get changes, else SETTLED."""
         self.chores: Chores | None = None
         """Does work on large tables in steps; None if such work is done at once."""
         self.dirty = 0
@@ -107,7 +107,7 @@ class Keyspace:
         self.expiry_paused = False
         """True during CLIENT PAUSE: expired keys are hidden but not deleted."""
         self.keeps_expired = False
-        """True while a primary's stream or an AOF is applied: expired keys stay until a DEL in it."""
+        """True while a primary's stream or an AOF is applied: expired keys stay until their DEL arrives."""
         self.limits = EncodingLimits()
         self.lazy_free = LazyFree()
         self.random = random
@@ -116,15 +116,18 @@ class Keyspace:
         self.hidden: HiddenSlots | None = None
         """The slots that are being imported by atomic slot migration; None if there are none."""
         self.touch_lfu: Callable[[int], int] | None = None
-        """Returns the access field after one more access; None if that is simply `lru_clock`."""
+        """Computes the new `Value.lru` from the old one on an access; None if `lru_clock` is used."""
         self.preserve: WriteObserver | None = None
         """During a snapshot, called with each value that is about to be changed in place."""
         self.on_write: WriteObserver | None = None
-        """Called before each write instead of setting the access time; None if nothing else is to be done."""
+        """A hook that runs before each write: it calls `preserve`, and updates the value's `lru` field.
+
+        None if a write only has to set `lru` to `lru_clock`.
+        """
         self.is_lfu = False
-        """Whether access fields contain frequencies (`keyspace.frequency`), not times."""
+        """Whether `Value.lru` holds an LFU counter (see `keyspace.frequency`) instead of an access time."""
         self.is_lrm = False
-        """Whether access fields contain the time of the last change, which `observer` must set."""
+        """Whether `Value.lru` holds the time of the last modification (LRM policies). `observer` sets it."""
         self.reports_overwrites = False
         """Whether the events `overwritten` or `type_changed` are published."""
         self.frequency = Frequency(random)
@@ -144,7 +147,7 @@ class Keyspace:
         return 0 if self.databases[0].expires_fields else self.now_ms
 
     def note_use(self, field: int) -> int:
-        """Count one more access in `field`, which says how often a value is used. Returns the new field."""
+        """Count one more access in `field`, the LFU content of `Value.lru`. Returns the updated field."""
         return self.frequency.used(field, self.lru_clock)
 
     def set_frequencies(self, on: bool, *, is_lrm: bool = False) -> None:

@@ -31,7 +31,7 @@ class LazyFree:
         self.eviction = False
         self.expire = False
         self.server_del = False
-        """For values that a command overwrites or deletes as a side effect."""
+        """`lazyfree-lazy-server-del`: for values that a command overwrites or deletes as a side effect."""
         self.user_del = False
 
     def note(self, value: Value | None, *, lazily: bool) -> None:

@@ -35,12 +35,12 @@ class EncodingLimits:
     """The length from which a list element gets a node of its own. Only DEBUG changes it."""
     stream_idmp_duration: int = 0
     stream_idmp_maxsize: int = 0
-    """Settings that new streams get; 0 in versions without XADD IDMP."""
+    """The default IDMP duration and maximum size for new streams; 0 in versions without XADD IDMP."""
     vector_set_uids: Iterator[int] | None = None
-    """The numbers that new vector sets get; None in versions without vector sets."""
+    """Yields a unique id for each new vector set; None in versions without vector sets."""
 
     def new_producers(self) -> Producers | None:
-        """Create a new stream's record of messages for XADD IDMP; None in versions without that option."""
+        """Create the XADD IDMP deduplication state for a new stream; None in versions without that option."""
         if not self.stream_idmp_duration:
             return None
         from pyredis_cluster.keyspace.types.stream_producers import Producers

@@ -18,8 +18,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.value import Value
 
 _BUCKET_BYTES = 8
-"""The size of one bucket. A hash table has at least one for each entry; Redis delays adding more while there
-is a memory limit, so one is counted.
+"""The size of one hash table bucket.
+
+The estimate counts one bucket per entry. A table may have more, but Redis delays growing its tables while
+there is a memory limit.
 """
 _TABLE_SHARE_BYTES = DICT_ENTRY_BYTES + _BUCKET_BYTES
 _LOOK_EVERY = 16

@@ -18,14 +18,14 @@ _SEED = 0xADC83B19
 _SHORT_BYTES = 256
 _HASH_STARTS = tuple(_SEED ^ (length * 0xC6A4A7935BD1E995 & (1 << 64) - 1) for length in range(_SHORT_BYTES))
 _UNPACK_WORDS = tuple(Struct(f"<{count}Q").unpack for count in range(_SHORT_BYTES // 8 + 1))
-"""For hashing short elements: the initial hash by length, and functions that read 64-bit words, by number."""
+"""Tables for short elements: the initial hash for each length, and an unpacker for each number of words."""
 _PADDING = tuple(bytes(-length & 7) for length in range(8))
 
 LOW_BITS = 24
 """How many bits of each hash `low_hashes` returns."""
 _LOW_MASK = (1 << LOW_BITS) - 1
 _LEAST_LANE_BYTES = 16
-"""The length of the product of two 64-bit integers. In a shorter lane it would reach into the next one."""
+"""Minimum lane size: a product of two 64-bit integers must fit, or it would overflow into the next lane."""
 _LONGEST_IN_LANES = 64
 """The length of the longest elements that are hashed in lanes. Each step uses only 8 bytes of a lane, so
 `hash_of` is as fast for longer ones.
@@ -47,7 +47,7 @@ def hash_of(element: bytes) -> int:
         if length >= 8:
             length -= 8
             word = word * 0xC6A4A7935BD1E995 & 0xFFFFFFFFFFFFFFFF
-            word = (word ^ word >> 47) * 0xC6A4A7935BD1E995  # the mask below cuts it to 64 bits
+            word = (word ^ word >> 47) * 0xC6A4A7935BD1E995  # masked to 64 bits in the next line
         hashed = (hashed ^ word) * 0xC6A4A7935BD1E995 & 0xFFFFFFFFFFFFFFFF
     hashed = (hashed ^ hashed >> 47) * 0xC6A4A7935BD1E995 & 0xFFFFFFFFFFFFFFFF
     return hashed ^ hashed >> 47
@@ -81,7 +81,7 @@ class _Lanes(NamedTuple):
     """
 
     gap: bytes
-    """The bytes between two elements that make the lanes long enough."""
+    """Padding that is inserted between two elements, to fill each lane to its full size."""
     size: int
     """The bytes of all lanes together."""
     word: int

@@ -1,7 +1,7 @@
 """Finds the smallest elements and sorts only these. Equal elements get the same order as in Redis.
 
-Redis sorts all elements with a merge sort, which keeps the order of equal ones. If it only needs some of
-them, it uses a quicksort that skips the other parts, and that changes the order of equal elements.
+Redis sorts a whole sequence with a stable merge sort. If it needs only some of the elements, it uses a
+partial quicksort instead, which is not stable: it changes the order of equal elements.
 
 Source: J. Bentley, M. McIlroy, "Engineering a Sort Function" (1993), as in pqsort.c of Redis 7.2.
 """

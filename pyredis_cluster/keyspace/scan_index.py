@@ -27,9 +27,10 @@ _STALE_ENTRIES: Final = 64
 class Walk:
     """The elements for SCAN, in the order in which they were added, numbered from 1.
 
-    SCAN goes from the last to the first. New elements get higher numbers than any cursor has, so a scan that
-    has begun does not see them. `elements` keeps removed elements until more than half of it is outdated.
-    Creating a walk only copies the elements to that list.
+    SCAN returns them from the newest to the oldest. New elements get higher numbers than any existing cursor,
+    so a scan that has begun does not see them. Removed elements stay in the list `elements` until they make
+    up more than half of it; then the list is compacted. Creating a `Walk` only copies the elements to that
+    list.
     """
 
     __slots__ = ("_numbers", "_offset", "_removed_below", "_stale_count", "elements")
@@ -37,11 +38,14 @@ class Walk:
     def __init__(self, elements: Iterable[bytes]) -> None:
         self.elements = list(elements)
         self._numbers = array("Q")
-        """The numbers of the first elements: those that were left when outdated ones were last dropped."""
+        """The cursor numbers of the leading items of `elements`, which survived the last compaction."""
         self._offset = 1
-        """The number of each later element is its index plus this."""
+        """For an element added since the last compaction, its cursor number is its index plus this offset."""
         self._removed_below: dict[bytes, int] = {}
-        """Maps each removed element to an index. It may have been added again at or after this index."""
+        """Maps each removed element to the length of `elements` at its removal.
+
+        An occurrence below that index is outdated; one at or above it means that the element was added again.
+        """
         self._stale_count = 0
 
     def add(self, element: bytes) -> None:

@@ -36,7 +36,7 @@ class ReplicationNote:
     replid: str
     offset: int
     database: int
-    """The database selected in the stream after `offset`."""
+    """The database that is selected in the replication stream at `offset`."""
     slot_marks: bytes = b""
     """The slots that a primary of Valkey was migrating or importing."""
 
@@ -221,9 +221,9 @@ class KeyspaceSink:
             self._offset = _number(value)
 
     def function(self, code: bytes) -> None:
-        """Add a function library with `add_library`. If there is no such function, only store the source.
+        """Load a function library by calling `add_library`; without that callback, only store its source.
 
-        Raises RdbError if it cannot be added, for example because its name is in use.
+        Raises RdbError if the library cannot be added, for example because its name is in use.
         """
         if self._add_library is None:
             self.function_codes.append(code)

@@ -141,8 +141,9 @@ class Snapshot:
                 self._large.hurry()
             return
         unsaved = db.unsaved
-        # Skip values that the snapshot has already written, or that were created after it began. A value that
-        # got this key by RENAME or MOVE was written before that command changed it.
+        # Skip values that the snapshot has already written, or that were created after it began. This
+        # includes a value that RENAME or MOVE has brought here: it was written under its old key before the
+        # move.
         if unsaved is None or unsaved.get(key) is not value:
             return
         unsaved[key] = None

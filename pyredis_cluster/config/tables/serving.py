@@ -22,7 +22,7 @@ from pyredis_cluster.version import NAMES as VERSION_NAMES
 
 _ALLOWED = ("no", "yes", "local")
 _UNRESTRICTED = (("7.0.0", "yes"),)
-"""The default before 7.0.0: in Redis 6.2, every client could use these commands and directives."""
+"""The default of the `enable-…` directives before 7.0.0. Redis 6.2 did not restrict any client."""
 _LOG_LEVELS = ("debug", "verbose", "notice", "warning", "nothing")
 _FACILITIES = ("user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7")
 _SHUTDOWN = Choices("default", "save", "nosave", "now", "force", check=checks.no_contradiction)

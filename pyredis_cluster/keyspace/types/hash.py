@@ -66,7 +66,7 @@ class Hash(Value):
         return b"hashtable" if self.is_table else b"listpack"
 
     def expect(self, pairs: int, limits: EncodingLimits) -> None:
-        """Become a table if a request sets more fields than a listpack may have.
+        """Convert to a hash table in advance if setting `pairs` fields could exceed the listpack limit.
 
         Redis does so before it checks whether the fields are new.
         """

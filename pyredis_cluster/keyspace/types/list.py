@@ -16,15 +16,15 @@ _QUICKLIST_BYTES = 40
 _NODE_BYTES = 32
 
 _MAX_PENDING = 256
-"""Maximum number of pushed elements that are not yet in the quicklist.
+"""Maximum number of pushed elements that are not yet counted in the quicklist's node sizes.
 
-Adding many at once is cheaper, but delays the command that needs the quicklist.
+Counting many at once is cheaper, but delays the next command that needs the node sizes.
 """
 
 _SHIFT_IN_PLACE = 64
-"""If one half of a list is empty and the other has at most this length, pop from its far end.
+"""Limit for popping when one of the two internal Python lists of a `List` is empty.
 
-That is cheaper than dividing the elements between both halves again.
+If the other has at most this many elements, `pop(0)` on it is cheaper than rebalancing the two.
 """
 
 
@@ -388,7 +388,7 @@ class List(Value):
         return self.quicklist
 
     def shrink(self, fill: int) -> None:
-        """Become a listpack again if the list has a single node, at most half as large as `fill` allows."""
+        """Convert back to a listpack if there is a single node, at most half as large as `fill` allows."""
         quicklist = self.quicklist
         if quicklist is not None and len(quicklist.nodes) == 1:
             self._become_listpack(fill, 2)

@@ -32,7 +32,7 @@ class ListFill(int):
 
 
 class PlainNode(list[int]):
-    """A node [1, length] with a single element that is not in a listpack."""
+    """A quicklist node that holds one large element without a listpack, stored as [1, length in bytes]."""
 
 
 class PlainQuicklist(Quicklist):

@@ -19,7 +19,7 @@ _NINE = ord("9")
 
 _NODE_BYTES = (4096, 8192, 16384, 32768, 65536)
 _SAFE_BYTES = 8192
-"""Size limit of nodes that are limited by their number of elements, for large elements."""
+"""Byte limit of a node if `list-max-listpack-size` is an element count. It matters for large elements."""
 _ENTRY_OVERHEAD = 8
 
 BytesBetween = Callable[[int, int], int]
@@ -88,7 +88,7 @@ class Quicklist:
             length = len(element)
             if node is not None and node[1] + length <= size_limit and node[0] < count_limit:
                 node[0] += 1
-                # Compute the size of a short string that is no number right here, to save a call.
+                # Inline `entry_bytes` for short strings that cannot be integers, to save a call.
                 node[1] += length + 2 if 0 < length < 64 and element[0] > _NINE else entry_bytes(element)
             else:
                 node = [1, EMPTY_LISTPACK_BYTES + entry_bytes(element)]

@@ -1,7 +1,7 @@
 """Computes the number of nodes in Redis's radix trees, for XINFO and memory estimates.
 
-A tree of ids has keys of 16 bytes. It has a node at the end of each key, a node wherever keys begin to
-differ, and a node for each run of bytes in between that all keys below share.
+The keys of the tree are stream ids of 16 bytes. There is a node at the end of each key, and one at each
+branching point. Between these, each run of bytes without a branch takes one more node.
 
 Source: the comments of rax.h in Redis 7.2.
 """

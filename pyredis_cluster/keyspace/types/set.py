@@ -88,7 +88,7 @@ class Set(Value):
         return (b"intset", b"listpack", b"hashtable")[self.kind]
 
     def expect(self, count: int, limits: EncodingLimits) -> None:
-        """Become a hash table if a request adds more members than the encoding may have.
+        """Convert to a hash table in advance if `count`, the number of members to add, exceeds the limit.
 
         Redis does so before it checks whether the members are new.
         """

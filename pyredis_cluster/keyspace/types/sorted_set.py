@@ -21,7 +21,7 @@ _PLAIN_MAX = 4096
 """Up to this number of entries, one plain list is faster than a SortedList."""
 
 _UNSIGNED_ZERO = 0.0
-"""Added to a score to turn -0 into 0: a listpack stores it as the integer 0, a skip list keeps the sign."""
+"""Added to a score to turn -0 into 0, as a listpack does by storing an integer. Skip lists keep the sign."""
 
 _SKIPLIST_BYTES = 80
 _NODE_BYTES = 56
@@ -155,7 +155,7 @@ class SortedSet(Value):
         return OBJECT_BYTES + _SKIPLIST_BYTES + table_bytes(count) + _NODE_BYTES * count + strings
 
     def expect(self, count: int, limits: EncodingLimits) -> None:
-        """Become a skip list if a request names more members than a listpack may have.
+        """Convert to a skip list in advance if `count`, the number of members to add, exceeds the limit.
 
         Redis does so before it checks whether the members are new.
         """

@@ -28,7 +28,7 @@ _CONSUMER_BYTES = 32
 _PENDING_BYTES = 24
 _ROOM_BYTES = 4096
 _NODES_KEPT = 16
-"""Maximum number of nodes that keep their entries encoded for replies."""
+"""Maximum number of nodes per stream that cache the RESP encoding of their entries."""
 
 _master_id = attrgetter("master_id")
 
@@ -36,7 +36,7 @@ Span = tuple[StreamNode, Sequence[int]]
 """A node, and the indexes of some entries in it."""
 
 FrozenNode = tuple[StreamNode, int, int]
-"""A node, with the number of its entries and its tombstones at one moment."""
+"""A stream node, with its entry count and its bitmap of deleted entries at the time of a snapshot."""
 
 
 class Stream(Value):
@@ -74,9 +74,9 @@ class Stream(Value):
         self.entries_added = 0
         self.groups: dict[bytes, StreamGroup] = {}
         self.producers = producers
-        """None unless the server emulates a version with XADD IDMP."""
+        """The deduplication state for XADD IDMP; None if the emulated version lacks that option."""
         self._read_nodes: list[StreamNode] = []
-        """Nodes that keep their entries encoded for replies, in the order in which they began to."""
+        """The nodes that cache the RESP encoding of their entries, the oldest cache first."""
         self._last_place = 0
         """Index in `nodes` of the node that the last search found.
 
@@ -99,7 +99,7 @@ class Stream(Value):
         return b"stream"
 
     def sorted_groups(self) -> list[tuple[bytes, StreamGroup]]:
-        """Names and groups in the order of the names, in which Redis lists them."""
+        """The (name, consumer group) pairs, sorted by name as Redis lists them."""
         return sorted(self.groups.items())
 
     def append(self, entry_id: StreamId, item: Item, limits: EncodingLimits) -> None:
@@ -135,8 +135,8 @@ class Stream(Value):
         if nodes:
             if nodes[-1].master_fields == master_fields:
                 master_fields = nodes[-1].master_fields
-            # Store the last node but one in less memory, since its entries are rarely read now. The last one
-            # has just become full, and its entries may still be read often.
+            # Pack the second-to-last node to save memory, since its entries are rarely read now. The last
+            # node has only just become full, and its entries may still be read often.
             if len(nodes) > 1:
                 nodes[-2].pack()
         nodes.append(StreamNode(master_id, master_fields))
@@ -276,9 +276,9 @@ class Stream(Value):
         return reply
 
     def _keep_replies(self, node: StreamNode) -> None:
-        """Make `node` keep its entries encoded for replies, since the next reads are mostly from it, too.
+        """Make `node` cache the RESP encoding of its entries, since the next reads will probably use it, too.
 
-        The last node of the stream does not keep them, because new entries are still added to it.
+        Does nothing for the last node of the stream, because new entries are still added to it.
         """
         if node is self.nodes[-1]:
             return

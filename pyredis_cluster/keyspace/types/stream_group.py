@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pyredis_cluster.keyspace.types.stream_id import MIN_ID, StreamId
 
 _FEW_TO_SORT = 1000
-"""Up to this number, the pending entries of a consumer are sorted whenever they are read."""
+"""If a consumer has at most this many pending entries, they are simply sorted on each read."""
 _FEW_REMOVED = 64
 """`PendingEntries` rebuilds its list of ids when the removed ones outnumber the others by more than this."""
 

@@ -31,21 +31,21 @@ from pyredis_cluster.keyspace.types.stream_replies import entry_replies, entry_r
 T = TypeVar("T")
 
 Item = Sequence[bytes]
-"""Fields and values of an entry by turns."""
+"""The content of a stream entry: field, value, field, value, …"""
 
 MAX_NODE_BYTES = 1 << 30
 """No listpack of a stream grows larger, whatever `stream-node-max-bytes` says."""
 
 _PLAIN_MARSHAL = 2
-"""Version of the marshal format.
+"""The `marshal` format version for packing nodes.
 
-Later ones search for objects that occur twice, which takes most of the time.
+Later versions look for objects that occur twice, which would take most of the packing time.
 """
 _FEW = 3
-"""Up to this number, entries are encoded faster one by one."""
+"""Up to this many entries, encoding them for a reply one by one is faster than encoding them in bulk."""
 _SMALLEST_INTEGER_BYTES = 2
 _MOST_FIXED_BYTES = 34
-"""The most bytes of an entry without its strings: flags, id, number of fields, number of elements."""
+"""Maximum listpack overhead of an entry in bytes: its flags, id, field count and element count."""
 
 _UNLIMITED = EncodingLimits(stream_node_max_entries=0, stream_node_max_bytes=0)
 
@@ -84,7 +84,7 @@ class StreamNode:
         self.sequences: array[int] = array("Q")
         self.tombstones = 0
         self.replies: list[bytes] | None = None
-        """All entries encoded for replies, if the stream expects that they are read again; else None.
+        """A cache of each entry's RESP encoding if the stream expects repeated reads of this node; else None.
 
         The list is filled when the node is read the next time.
         """
@@ -93,7 +93,7 @@ class StreamNode:
         self._width = 2 * len(master_fields)
         """The number of fields and values of each entry. Used only while `_ends` is None."""
         self._open_width = self._width
-        """Equal to `_width` while the node takes entries and `_ends` is None; else -1."""
+        """Equal to `_width` while entries can be appended and all have the same number of fields; else -1."""
         self._ends: list[int] | None = None
         """The end of each entry in `_parts`. None if all entries have the same number of fields."""
         self._packed: bytes | None = None
@@ -418,7 +418,7 @@ def _chosen(column: Sequence[T], places: Sequence[int]) -> Sequence[T]:
     """The elements of `column` at the indices `places`. O(n)."""
     if not isinstance(places, range):
         return [column[place] for place in places]
-    # A range down to the first place has the stop -1, which a slice would count from the end.
+    # A descending range that includes index 0 has the stop -1, which a slice would count from the end.
     return column[places.start : places.stop if places.stop >= 0 else None : places.step]
 
 

@@ -1,4 +1,4 @@
-"""The ids by which a stream of Redis 8.6 recognizes messages that a producer sends twice (XADD IDMP)."""
+"""Remembers recent message ids, so that a stream can detect duplicates (XADD IDMP, Redis 8.6)."""
 
 from __future__ import annotations
 
@@ -17,20 +17,23 @@ _SWEEP_PERIOD_MS: Final = 1000
 class Producers:
     """The recent messages of each producer of one stream.
 
-    A message is remembered for `duration_s` after the time in the id of its entry, and while it is among the
-    last `max_size` messages of its producer. No timer removes expired messages; using this object does.
+    A message is remembered for `duration_s` after the timestamp in its stream id, and only while it is among
+    the last `max_size` messages of its producer. Expired messages are removed lazily, on access.
     """
 
     duration_s: int
     max_size: int
     messages: dict[bytes, OrderedDict[bytes, StreamId]] = field(default_factory=dict)
-    """For each producer, the entry of each message id, the oldest first."""
+    """Maps each producer to {message id: id of the stream entry}, the oldest message first."""
     added: int = 0
     duplicates: int = 0
     _next_sweep_ms: int = field(default=0, compare=False)
 
     def find(self, producer: bytes, message: bytes, now_ms: int) -> StreamId | None:
-        """The id of the entry for a message, or None. O(producers) once a second, else O(1)."""
+        """The stream id under which `producer` has already added `message`; None if it is no duplicate.
+
+        O(producers) once a second, else O(1).
+        """
         if now_ms >= self._next_sweep_ms:
             self.expire(now_ms)
         recent = self.messages.get(producer)
@@ -40,7 +43,7 @@ class Producers:
         return recent.get(message)
 
     def record(self, producer: bytes, message: bytes, entry_id: StreamId) -> None:
-        """Remember the entry for the newest message of a producer. O(1)."""
+        """Remember that the newest `message` of `producer` was added as the stream entry `entry_id`. O(1)."""
         recent = self.messages.setdefault(producer, OrderedDict())
         recent[message] = entry_id
         recent.move_to_end(message)
@@ -49,7 +52,7 @@ class Producers:
         self.added += 1
 
     def expire(self, now_ms: int) -> None:
-        """Forget expired messages, and producers that have no others. O(producers + expired messages)."""
+        """Drop expired messages, and producers with no messages left. O(producers + expired messages)."""
         self._next_sweep_ms = now_ms + _SWEEP_PERIOD_MS
         for producer in list(self.messages):
             self._expire_of(producer, now_ms)

@@ -1,7 +1,8 @@
 """A hash with fields that expire.
 
-Redis 7.4 and Valkey 9 have such hashes. Older servers only keep the times, for the next server that loads the
-data. A hash becomes a `TimedHash` when a field gets a time, and stays one.
+Redis 7.4 and Valkey 9 have such hashes. A server that emulates an older version does not expire fields, but
+stores loaded expiry times and saves them again. A hash becomes a `TimedHash` when a field gets an expiry
+time, and stays one.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _STALE_DEADLINES = 64
 class _Fields(dict[bytes, bytes]):
     """The fields of a `TimedHash`. A field that is set or removed loses its expiry time.
 
-    A field that loses its time because it is set also moves to the end, as in Redis's listpack.
+    Overwriting a field that has an expiry time also moves the field to the end, as in Redis's listpack.
     """
 
     __slots__ = ("times",)
@@ -47,7 +48,7 @@ class _Fields(dict[bytes, bytes]):
         super().__setitem__(field, value)
 
     def pop(self, field: bytes, default: bytes | None = None) -> bytes | None:  # type: ignore[override]
-        """Remove a field with its time. Returns its value, or `default`."""
+        """Remove a field and its expiry time. Returns its value, or `default`."""
         self.times.pop(field, None)
         return super().pop(field, default)
 
@@ -55,9 +56,10 @@ class _Fields(dict[bytes, bytes]):
 class TimedHash(Hash):
     """A hash with fields that may expire. `times` has their expiry times, Unix times in milliseconds.
 
-    Fields without a time never expire. `is_live` tells whether this server expires the others, or only keeps
-    their times. In a listpack, the fields with a time come first, in the order in which they expire.
-    `is_of_valkey` tells whether the server emulates Valkey, where such a hash is never a listpack.
+    Fields that are not in `times` never expire. `is_live` is true if this server enforces the expiry times,
+    and false if it only stores them. In a listpack, the fields with an expiry time come first, in the order
+    in which they expire. `is_of_valkey` tells whether the server emulates Valkey, where such a hash is never
+    a listpack.
     """
 
     __slots__ = ("_deadlines", "_unexpired", "_whole_index", "is_live", "is_of_valkey", "times")
@@ -93,7 +95,10 @@ class TimedHash(Hash):
 
     @classmethod
     def with_times(cls, fields: dict[bytes, bytes], times: dict[bytes, int]) -> Self:
-        """A hash with these fields and expiry times. None expires before `start_expiring` is called. O(n)."""
+        """Create a hash with these fields and expiry times. O(n).
+
+        No field expires until `start_expiring` is called.
+        """
         made = cls()
         made.times.update(times)
         made.fields = _Fields(fields, made.times)
@@ -104,7 +109,7 @@ class TimedHash(Hash):
 
     @property
     def has_redis_form(self) -> bool:
-        """Whether RDB data and digests of this hash are those of Redis 7.4, and not those of Valkey."""
+        """Whether this hash uses the RDB encoding and the digest of Redis 7.4, rather than Valkey's."""
         return self.is_live and not self.is_of_valkey
 
     def encoding(self) -> bytes:
@@ -112,7 +117,7 @@ class TimedHash(Hash):
         return b"hashtable" if self.is_table else b"listpackex"
 
     def start_expiring(self, limits: EncodingLimits) -> None:
-        """Let this server expire the fields from now on.
+        """Start enforcing the expiry times of the fields, which were only stored so far.
 
         The hash becomes a listpack if it is small enough. O(n log n).
         """
@@ -126,11 +131,11 @@ class TimedHash(Hash):
             self._reorder(sorted(self.fields, key=lambda field: self.times.get(field, never)))
 
     def start_expiring_as_valkey(self) -> None:
-        """Let this server expire the fields from now on. The hash becomes a table. O(1)."""
+        """Start enforcing the fields' expiry times, and convert to a hash table as Valkey does. O(1)."""
         self.is_live = self.is_of_valkey = self.is_table = True
 
     def set_time(self, field: bytes, when_ms: int) -> None:
-        """Let an existing field expire at `when_ms`. O(n) for a listpack, else amortised O(log n)."""
+        """Set the expiry time of an existing field. O(n) for a listpack, else amortised O(log n)."""
         times = self.times
         times[field] = when_ms
         if len(self._deadlines) > 2 * len(times) + _STALE_DEADLINES:
@@ -149,14 +154,14 @@ class TimedHash(Hash):
             self._reorder(order)
 
     def persist(self, field: bytes) -> bool:
-        """Let a field live forever. Returns whether it had a time. O(1)."""
+        """Remove the expiry time of a field. Returns whether it had one. O(1)."""
         if field not in self.times:
             return False
         self.fields[field] = self.fields[field]
         return True
 
     def change(self, field: bytes, value: bytes, limits: EncodingLimits) -> bool:
-        """Set a field, which keeps its time. Returns whether it is new."""
+        """Set the value of a field, and keep its expiry time. Returns whether the field is new."""
         when_ms = self.times.get(field)
         if when_ms is None:
             return self.set(field, value, limits)
@@ -193,7 +198,7 @@ class TimedHash(Hash):
     def without_due_fields(self, now_ms: int) -> Self:
         """A copy that lacks the fields that have expired at `now_ms`. The caller must not change it.
 
-        The first call takes O(n). Until a command writes to this hash, the others return the same copy, and
+        The first call takes O(n). Until a command writes to this hash, later calls return the same copy, and
         take O(d log n) for d fields that have expired since.
         """
         seen = self._unexpired

@@ -18,7 +18,7 @@ from pyredis_cluster.keyspace.vectors.projection import Projection
 from pyredis_cluster.keyspace.vectors.quantization import Quantization, Vector
 
 MAX_LINKS_RANGE: Final = range(4, 4097)
-"""The values of the option M of VADD."""
+"""The allowed values for the option M of VADD, the maximum number of links per element."""
 
 # These sizes are chosen so that memory estimates come close to MEMORY USAGE of Redis 8.6.
 _SET_BYTES: Final = 1800
@@ -27,7 +27,7 @@ _BYTES_PER_MAX_LINK: Final = 19
 
 
 class VectorSet(Value):
-    """A vector set. `uid` numbers the sets of a server, and `max_links` is the option M of VADD."""
+    """A vector set. `uid` is its unique id within the server, and `max_links` is the option M of VADD."""
 
     __slots__ = (
         "_layers",
@@ -57,7 +57,10 @@ class VectorSet(Value):
         self.insertions = 0
         """How often a vector was added or replaced."""
         self._layers: list[Layer] = []
-        """The graph over the positions in `names`; empty until it is needed, and after each change."""
+        """The layers of the HNSW graph, with elements as indices into `names`.
+
+        Built on demand, and cleared by each change.
+        """
 
     def __len__(self) -> int:
         return len(self.vectors)

@@ -25,7 +25,10 @@ _MAX_DEPTH: Final = 100
 
 
 def field_of(attributes: bytes, name: bytes) -> Operand:
-    """The value of a top-level field. Raises ValueError if it is missing, malformed, or has an object."""
+    """The value of the top-level field `name` in the JSON text `attributes`.
+
+    Raises ValueError if the field is missing or malformed, or if its value is or contains a JSON object.
+    """
     at = 0
     while (field := _NAME.match(attributes, at)) and field[1] == (b"," if at else b"{"):
         if field[2] == name:

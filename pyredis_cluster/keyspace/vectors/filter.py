@@ -25,7 +25,7 @@ _WORD: Final = re.compile(rb"[-+*/%!()<>=|&a-zA-Z]+")
 
 
 class FilterSyntaxError(ValueError):
-    """An expression is invalid near `offset`, which is 0 if its structure is wrong."""
+    """A filter expression has a syntax error near `offset`; 0 if the tokens are valid but not their order."""
 
     def __init__(self, offset: int = 0) -> None:
         super().__init__(offset)
@@ -66,7 +66,7 @@ class Filter:
             raise FilterSyntaxError
 
     def accepts(self, attributes: bytes) -> bool:
-        """Whether the expression is true. It is not if any field that it names is missing."""
+        """Whether the JSON `attributes` of an element match the filter. False if a field is missing."""
         stack: list[Operand] = []
         for step in self._steps:
             if isinstance(step, Operator):
@@ -154,7 +154,7 @@ class _Lexer:
         found = self._take(_STRING)
         if found is None or not found[3]:
             raise FilterSyntaxError(self._at)
-        return found[2]  # backslashes stay in the string
+        return found[2]  # escape sequences are not decoded
 
     def _peek(self) -> bytes:
         """Skip white space, and return the next character; empty at the end."""

@@ -51,5 +51,5 @@ def pack(numbers: Sequence[float]) -> bytes:
 
 
 def unpack(data: bytes) -> tuple[float, ...]:
-    """The floats in little-endian bytes, whose length must be a multiple of `SIZE`."""
+    """Decode little-endian 32-bit floats. The length of `data` must be a multiple of `SIZE`."""
     return struct.unpack(f"<{len(data) // SIZE}f", data)

@@ -1,4 +1,4 @@
-"""Links similar vectors to a graph of layers, in which Redis can search (HNSW).
+"""Builds the layered graph of similar vectors (HNSW) that Redis uses to search a vector set.
 
 Searches of this server are exact and need no graph. But RDB data includes one, and a real server that loads
 it finds only the elements that the links lead to. So the graph is built on demand, by a method that is much
@@ -45,7 +45,10 @@ def link_limit(max_links: int, level: int) -> int:
 
 
 def build_layers(vectors: Iterable[Sequence[float]], max_links: int) -> Generator[None, None, list[Layer]]:
-    """Return the layers, the complete one first. Yields after each small step, so that callers can pause."""
+    """Build the layers of the graph, and return them from the lowest, which has all elements, upwards.
+
+    Yields after each small step, so that callers can pause.
+    """
     signatures = []
     for values in vectors:
         signatures.append(_signature(values))

@@ -17,7 +17,10 @@ class Projection(NamedTuple):
 
     @classmethod
     def create(cls, input_dimension: int, dimension: int) -> Projection:
-        """The matrix that Redis uses: a corner of a Hadamard matrix. So replicas compute the same one."""
+        """Create the matrix that Redis uses, a truncated Hadamard matrix.
+
+        It depends only on the dimensions, so replicas compute the same one.
+        """
         size = 1 / float32.rounded(math.sqrt(input_dimension))
         cells = (
             -size if (row & column).bit_count() % 2 else size

@@ -26,7 +26,7 @@ class Vector(NamedTuple):
     norm: float
     """The length of the original vector."""
     peak: float
-    """For `Int8`, the component that 127 stands for; otherwise 0."""
+    """For `Int8` (Q8), the largest absolute component, which is encoded as 127; otherwise 0."""
     square: float
     """The sum of the squares of the numbers in `data`."""
 
@@ -143,7 +143,7 @@ class Int8(Quantization):
 
 
 class Binary(Quantization):
-    """BIN: a bit for each component, which is set if it is positive, in little-endian words of 64 bits."""
+    """BIN: one bit per component, set if the component is positive, packed in little-endian 64-bit words."""
 
     name = b"bin"
 

@@ -1,7 +1,8 @@
 """Writes a dataset as commands: the base of a rewritten AOF if `aof-use-rdb-preamble` is off.
 
-Large values take several commands with 64 elements each. A stream is written as one RESTORE, which includes
-its consumer groups. So is a hash with fields that expire, unless this server has the command HPEXPIREAT.
+A large value is split into several commands of 64 elements each. A stream is written as one RESTORE, which
+includes its consumer groups. A hash with fields that expire is also written as a RESTORE, unless this server
+has the command HPEXPIREAT.
 
 Source: rewriteAppendOnlyFileRio of Redis 7.2.
 """

@@ -32,7 +32,7 @@ The rest of a longer line is read as a new line, so that even a longer comment i
 _WINDOW_BYTES = 1 << 20
 _MOST_ARGUMENTS = (1 << 60) - 1
 _MOST_BULK_BYTES = 1 << 46
-"""More than any machine can allocate; Redis runs out of memory there."""
+"""Longer arguments are a format error. No machine can allocate this much; Redis would run out of memory."""
 
 _STAR = ord("*")
 _DOLLAR = ord("$")

@@ -36,7 +36,7 @@ from pyredis_cluster.persistence.rdb.encode_stream import encode_stream
 from pyredis_cluster.persistence.rdb.encode_strings import encode_length, encode_string, encode_strings
 
 _BATCH = 512
-"""Number of elements in one piece."""
+"""Number of container elements that are encoded into each yielded piece."""
 
 _DOUBLE = struct.Struct("<d")
 
@@ -100,7 +100,7 @@ def _scored(value: SortedSet, compress: bool) -> Iterator[bytes]:
     yield encode_length(count)
     pack = _DOUBLE.pack
     for stop in range(count, 0, -_BATCH):
-        # In descending order, so that Redis can insert each one at the head of its skip list.
+        # Write the members in descending order, so that Redis can insert each at the head of its skip list.
         batch = value.range(max(stop - _BATCH, 0), stop)[::-1]
         members = encode_strings([member for _, member in batch], compress)
         scores = [pack(score) for score, _ in batch]

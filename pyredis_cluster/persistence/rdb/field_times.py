@@ -1,14 +1,14 @@
-"""Reads and writes hashes with fields that expire. Valkey 9 and Redis 7.4 have them, Redis 7.2 has not.
+"""Reads and writes hashes with fields that expire, which exist in Valkey 9 and Redis 7.4, but not in 7.2.
 
     HASH_2             number of fields, each: field, value, Unix time in milliseconds (8 bytes, -1: never)
     HASH_METADATA      earliest time (8 bytes), number of fields, each: 0 for never or 1 + milliseconds after
                        the earliest time (a length), field, value
-    HASH_LISTPACK_EX   earliest time (8 bytes), a listpack of field, value and time (0: never) by turns
+    HASH_LISTPACK_EX   earliest time (8 bytes), a listpack of (field, value, time) triples (0: never)
 
-Expired fields are dropped. If others have times, the hash is a `TimedHash`.
+Expired fields are dropped on reading. If any remaining field has an expiry time, the result is a `TimedHash`.
 
 A server that emulates Redis 7.4 or later writes HASH_METADATA or HASH_LISTPACK_EX. Any other server writes
-HASH_2, the form of Valkey, also if it only keeps the times that it has read.
+Valkey's HASH_2, even if it does not expire fields itself and only stores the times that it has loaded.
 
 Sources: rdb.c of Valkey 9 for HASH_2, librdb's description of RDB 12 for the others.
 """

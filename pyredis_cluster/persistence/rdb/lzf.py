@@ -8,7 +8,7 @@ A compressed string is a sequence of instructions, which differ by their first b
 
 A copy may overlap its own output. That is how a byte is repeated.
 
-liblzf, which Redis uses too, does the work where a wheel of it is installed. Elsewhere Python does.
+liblzf, which Redis uses too, is used if its wheel is installed. Otherwise a pure-Python decoder is used.
 """
 
 from __future__ import annotations

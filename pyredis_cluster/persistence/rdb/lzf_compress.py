@@ -58,7 +58,7 @@ def compress(data: bytes | bytearray) -> bytes | None:
     source = bytes(data)
     out = bytearray()
     literals_at = _append_matches(out, source, size)
-    # The rest is stored uncompressed, with one more byte for each 32. Stop if nothing would be saved.
+    # The rest is stored uncompressed, at one extra byte per 32 bytes. Give up if nothing would be saved.
     if len(out) + (size - literals_at) * 33 // 32 > size:
         return None
     if literals_at < size:

@@ -12,13 +12,13 @@ from __future__ import annotations
 from typing import Final
 
 RDB_VERSION: Final = 11
-"""The version of Redis 7.2."""
+"""The RDB version that Redis 7.2 writes."""
 REDIS_7_4_VERSION: Final = 12
-"""The version of Redis 7.4. That and later versions write it for hashes with fields that expire."""
+"""The RDB version of Redis 7.4. Written for hashes with expiring fields when emulating 7.4 or later."""
 REDIS_8_6_VERSION: Final = 13
-"""The version of Redis 8.6."""
+"""The RDB version of Redis 8.6."""
 VALKEY_VERSION: Final = 80
-"""The version of Valkey 9. Written for hashes with fields that expire, except as Redis 7.4 or later."""
+"""The RDB version of Valkey 9. Written for hashes with expiring fields, unless emulating Redis 7.4+."""
 
 MAGIC_REDIS: Final = b"REDIS"
 MAGIC_VALKEY: Final = b"VALKEY"
@@ -108,16 +108,16 @@ OPCODE_EOF: Final = 255
 
 LENGTH_6_BITS: Final = 0x00
 LENGTH_14_BITS: Final = 0x40
-"""The first byte of a length has its form in the upper two bits, and the first six bits of the number."""
+"""First bytes of 6- and 14-bit lengths: two bits select the form, six are the top bits of the number."""
 LENGTH_32_BITS: Final = 0x80
 LENGTH_64_BITS: Final = 0x81
-"""These first bytes are followed by the number, big endian."""
+"""First bytes of 32- and 64-bit lengths. The number follows, big endian."""
 
 ENCODED_INT8: Final = 0xC0
 ENCODED_INT16: Final = 0xC1
 ENCODED_INT32: Final = 0xC2
 ENCODED_LZF: Final = 0xC3
-"""First bytes of strings without a length: integers (little endian) and compressed data."""
+"""First bytes that replace the length in specially encoded strings: integers (little endian) and LZF data."""
 
 MODULE_EOF: Final = 0
 MODULE_SINT: Final = 1

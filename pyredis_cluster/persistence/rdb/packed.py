@@ -29,7 +29,7 @@ _INTSET_HEADER = Struct("<II")
 _unpack_int64 = Struct("<q").unpack_from
 _END = 0xFF
 _COUNT_UNKNOWN = 0xFFFF
-"""The number of elements in both headers if it does not fit into two bytes."""
+"""The element count in a listpack or ziplist header if the real count does not fit into two bytes."""
 _BIG_LENGTH = 0xFE
 
 _LISTPACK_INTEGER_BYTES = {0xF1: 2, 0xF2: 3, 0xF3: 4, 0xF4: 8}
@@ -99,7 +99,7 @@ def _listpack_string(data: bytes, position: int, end: int, head: int) -> tuple[b
     if head < 0xF0:
         start = position + 2
         stop = start + ((head & 0x0F) << 8 | data[position + 1])
-        if stop < end and data[stop] == stop - position < 128:  # the length behind it has one digit
+        if stop < end and data[stop] == stop - position < 128:  # the trailing length is one byte
             return data[start:stop], stop + 1
     elif head == _LISTPACK_LONG_STRING:
         start = position + 5
@@ -114,10 +114,10 @@ def _listpack_string(data: bytes, position: int, end: int, head: int) -> tuple[b
 
 
 def back_length(body: int) -> bytes:
-    """Encode the length behind a listpack entry, which is read backwards.
+    """Encode `body`, the size of a listpack entry, as the trailing length used for walking backwards.
 
-    It has up to five digits in base 128, all with the high bit set except the first. As in Redis, the lengths
-    from which another digit is used are not exactly powers of 128.
+    The result has up to five digits in base 128, all with the high bit set except the first. As in Redis, the
+    thresholds for using another digit are not exactly powers of 128.
     """
     if body <= 127:
         return bytes((body,))

@@ -85,11 +85,11 @@ class RdbReader:
         window_bytes: int = _WINDOW_BYTES,
         takes_slot_imports: bool = False,
     ) -> None:
-        """`data` begins with RDB data and may be longer. Unless it is bytes, it is copied in parts of
-        `window_bytes`.
+        """`data` begins with RDB data and may be longer.
 
-        Fields of hashes that have expired at `now_ms` are dropped; 0 keeps all, as replicas must.
-        Unfinished imports of slots are an error, or with `takes_slot_imports` are listed in `slot_imports`.
+        Unless `data` is a `bytes` object, it is copied in parts of `window_bytes`. Hash fields that have
+        expired at `now_ms` are dropped; 0 keeps all, as replicas must. Records of unfinished slot imports are
+        an error, unless `takes_slot_imports` is set: then they are collected in `slot_imports`.
         """
         self.position = 0
         self.version = 0
@@ -140,9 +140,9 @@ class RdbReader:
             raise
 
     def _verify(self) -> bool:
-        """Continue the checksum of the data that was read, for a limited number of bytes.
+        """Add a limited number of the bytes read so far to the running checksum.
 
-        Returns True at the end of the data, after comparing the checksum with the one in the data.
+        Returns True at the end of the data, after comparing the result with the stored checksum.
         """
         checked_end = self.position if self._body_end is None else self._body_end
         has_checksum = self.version >= opcodes.FIRST_VERSION_WITH_CHECKSUM
@@ -209,10 +209,10 @@ class RdbReader:
         self.position = opcodes.HEADER_BYTES
 
     def _window(self, start: int, size: int) -> tuple[bytes, int, int]:
-        """Get data from `start` on as bytes.
+        """Get a `bytes` window of the data that contains the offset `start`.
 
-        Returns the bytes, the position of `start` in them, and the offset at which they begin. A memoryview
-        is copied up to `size` bytes; `bytes` are returned as a whole.
+        Returns the window, the index of `start` in it, and the window's offset in the data. From a
+        memoryview, up to `size` bytes are copied; a `bytes` object is returned as a whole.
         """
         data = self._data
         if isinstance(data, bytes):
@@ -327,8 +327,8 @@ class RdbReader:
                     self.position = base + start
                     while self.is_short:
                         yield
-                # The window ends within the current key or opcode. Read that again, from a window that begins
-                # here or is larger.
+                # The buffered part of the data (the window) ends within the current key or opcode. Retry with
+                # a window that begins at that key, or with a larger one if it already began there.
                 wanted = 4 * size if size and start == 0 else self._window_bytes
                 window, position, base = self._window(base + start, wanted)
                 size = len(window)

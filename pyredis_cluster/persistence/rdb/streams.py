@@ -17,7 +17,7 @@ A listpack has the fields of its first entry, then the entries:
 
     number of entries, number of deleted ones, number of fields, fields, 0
     each entry: flags (1: deleted, 2: the same fields), id (its two numbers minus those of the listpack's id),
-                values, or else number of fields and field and value by turns;
+                with flag 2 only the values, else the number of fields and the field/value pairs;
                 number of the elements of this entry up to here
 
 Source: rdbLoadObject and streamIteratorGetID of Redis 7.2.

@@ -1,8 +1,8 @@
 """Decodes values from RDB files and DUMP payloads: what follows the type byte.
 
-    STRING, LIST, SET           a string; a number of elements, then these
-    HASH                        number of fields, then field and value by turns
-    ZSET, ZSET_2                number of members, then member and score (text, or 8 bytes) by turns
+    STRING, LIST, SET           a string; for LIST and SET the number of elements, then the elements
+    HASH                        number of fields, then field/value pairs
+    ZSET, ZSET_2                number of members, then member/score pairs (score: text, or 8 bytes)
     LIST_QUICKLIST              number of nodes, each a ziplist in a string
     LIST_QUICKLIST_2            number of nodes, each its container (1: one plain element, 2: a listpack)
                                 and a string
@@ -10,8 +10,9 @@
     STREAM_...                  `streams`
     HASH_2, HASH_METADATA, ...  fields that expire (`field_times`)
 
-Values get the encodings that Redis 7.2 chooses when it loads them. A packed form stays packed unless it has
-too many elements, whatever their length. For elements that are not packed, the length counts, too.
+Values get the encodings that Redis 7.2 chooses when it loads them. A value stored in a packed form, such as a
+listpack, keeps a compact encoding unless it has too many elements; their lengths are not checked. For a value
+stored element by element, both the number and the lengths of the elements decide the encoding.
 
 Invalid data is always refused, as Redis does with `sanitize-dump-payload yes`.
 
@@ -51,7 +52,7 @@ _INTSET_MAX_ENTRIES = 1 << 30
 _MODULE_NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 _DOUBLE = Struct("<d")
 _ORDINARY_IN_SCORES = b"0123456789+-.einf"
-"""Python's `float` and Redis agree on all texts that have only these characters."""
+"""Characters of ordinary scores. Python's `float` and Redis parse any text made only of these identically."""
 _SPECIAL_SCORES = {253: float("nan"), 254: inf, 255: -inf}
 
 _Loader = Callable[[bytes, int, EncodingLimits], tuple[Value, int]]

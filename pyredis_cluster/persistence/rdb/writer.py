@@ -15,7 +15,7 @@ The version in the header is the lowest one that a reader needs:
 - 9, written by Redis 5 to 6.2, for keys and values;
 - 10 with functions, whose opcode is new in Redis 7.0;
 - 12 if a hash has fields that expire on this server, which only Redis 7.4 can read;
-- Valkey's 80 if a hash has expiry times of fields that this server only keeps for the next one: an older
+- Valkey's 80 if a hash has field expiry times that this server stores but does not enforce: an older
   Redis could not read them, and Valkey 9 reads them only in files with its own magic.
 
 The version is written before the first value. Therefore it does not depend on streams: the form of

@@ -1,14 +1,15 @@
 """Directives that Redis has added or changed after 7.2, and Valkey since it was forked.
 
-Each module has a list `DIRECTIVES` about one subject, and is found without being listed anywhere:
+Each module covers one subject and defines a list `DIRECTIVES`. The modules are discovered automatically:
 
     DIRECTIVES: Declarations = [
         number("lookahead", 16, "Requests that are parsed in advance.", since="8.4.0"),
         changed("lazyfree-lazy-expire", "valkey-8.0.0", default=True),
     ]
 
-Redis and Valkey may each have their own declaration of a name. Servers of the default version and older ones
-import none of these modules, so code that all versions share first asks `Config.has`.
+Redis and Valkey may each have their own declaration of a name. Servers that emulate the default version or an
+older one import none of these modules. So code that runs in all versions must call `Config.has` before it
+reads one of these directives.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Valkey's directives about clients, logs and the process, and its new names and defaults for old ones."""
+"""Valkey's directives about clients, logs and the process, and its renames and changed defaults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The directive of the module that has the vector sets."""
+"""The directive of Redis's vector set module."""
 
 from __future__ import annotations
 
