@@ -17,7 +17,8 @@ _T = TypeVar("_T")
 def record(*, frozen: bool = False) -> Callable[[type[_T]], type[_T]]:
     """A class decorator with the effect of `dataclass(slots=True, frozen=frozen)`.
 
-    All fields must be positional. They are all shown and compared, which is slower than in a dataclass.
+    All fields must be positional. `repr` and `==` always use all fields, and are slower than those of a
+    dataclass.
     """
 
     def define(declared: type[_T]) -> type[_T]:

@@ -7,8 +7,8 @@ Valkey was forked from Redis 7.2, so the versions form a tree:
                  |
                  valkey-8.0 - valkey-8.1 - valkey-9.0 - valkey-9.1
 
-A feature names the releases that brought it in a text called `since`: `8.2.0`, `valkey-9.0.0`, or for both
-branches `7.4.0,valkey-8.0.0`. `has` tells whether a version has the feature.
+The releases that added a feature are written as a string, called `since`: `8.2.0`, `valkey-9.0.0`, or for
+both branches `7.4.0,valkey-8.0.0`. `has` tells whether a version has the feature.
 """
 
 from __future__ import annotations
@@ -26,9 +26,10 @@ FORKED_RELEASE = "7.2.4"
 """The release of Redis from which Valkey was forked. Every Valkey reports it as `redis_version`."""
 
 Version = tuple[int, ...]
-"""Major and minor number of a Redis version. Those of Valkey follow the fork's: Valkey 9.1 is (7, 2, 9, 1).
+"""A version: (major, minor) for Redis, and (7, 2, major, minor) for Valkey, which was forked from Redis 7.2.
 
-So every version can be compared with one of Redis by `<` and `>=`. To compare with one of Valkey, use `has`.
+So every version can be compared with a Redis version by `<` and `>=`. To compare with a Valkey version, use
+`has`.
 """
 
 _FORK = (7, 2)

@@ -9,7 +9,10 @@ from random import Random
 from pyredis_cluster.admin.topology import Node
 
 BESIDE_PRIMARY = 10000
-"""Penalty for a replica on its primary's host. If it shares the host only with other replicas, it is 1."""
+"""Penalty for a replica on its primary's host.
+
+A replica that shares its host only with other replicas of the same primary has a penalty of 1.
+"""
 
 _TRIES_PER_NODE = 500
 

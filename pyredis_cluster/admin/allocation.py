@@ -20,7 +20,8 @@ _FEWEST_PRIMARIES = 3
 class Allocation:
     """The primaries of a new cluster with their slots, and each replica with its primary.
 
-    `extra` has further replicas: nodes that are left over when each primary has enough replicas.
+    `extra` has the nodes that are left over once each primary has the requested number of replicas. They
+    become replicas too.
     """
 
     primaries: list[tuple[Node, range]]
@@ -47,8 +48,8 @@ def allocate(nodes: Sequence[Node], replicas: int) -> Allocation:
         )
     ranked = _interleave_hosts(nodes)
     primaries = ranked[:count]
-    # Rotate the free nodes by one. Otherwise, if every host has the same number of nodes, each replica would
-    # be on its primary's host.
+    # The remaining nodes become replicas. Rotate their list by one. Otherwise, if every host has the same
+    # number of nodes, each replica would be on its primary's host.
     free = ranked[count + 1 :] + ranked[count : count + 1]
     allocation = Allocation(list(zip(primaries, share_slots(count), strict=True)))
     for primary in primaries:

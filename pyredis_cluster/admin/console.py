@@ -18,7 +18,7 @@ class Progress(Protocol):
 class Console(Protocol):
     """Prints texts and reads answers.
 
-    `info`, `warning`, `error` and `success` print a whole line, each in another colour.
+    `info`, `warning`, `error` and `success` print a whole line, each in its own colour.
     """
 
     def info(self, text: str) -> None:

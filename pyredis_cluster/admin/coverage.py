@@ -18,7 +18,7 @@ from pyredis_cluster.admin.topology import Node
 
 @dataclass(slots=True)
 class Uncovered:
-    """Slots without an owner, sorted by how many nodes have keys of them: none, one or several.
+    """Slots without an owner, grouped by how many nodes hold keys in the slot: none, one or several.
 
     For each slot, `single` and `multiple` also tell which nodes have its keys.
     """

@@ -100,8 +100,8 @@ def _configure(environment: Environment, cluster: LiveCluster, allocation: Alloc
     console.info(">>> Nodes configuration updated")
     console.info(">>> Assign a different config epoch to each node")
     for epoch, node in enumerate(cluster.nodes, 1):
-        # Errors are ignored: a node that was in a cluster before refuses, since it has an epoch already. If
-        # two nodes have the same epoch, one of them chooses another by itself.
+        # Ignore errors: a node that was in a cluster before already has an epoch, and refuses the command. If
+        # two nodes end up with the same epoch, one of them picks a new epoch automatically.
         cluster.call_all(node, [("CLUSTER", "SET-CONFIG-EPOCH", epoch)])
     console.info(">>> Sending CLUSTER MEET messages to join the cluster")
     words: list[Word] = meet_words(cluster.first)

@@ -68,7 +68,7 @@ def _move_all(environment: Environment, source: Link, cluster: LiveCluster, requ
 
 
 def _has_database(cluster: LiveCluster, database: int) -> bool:
-    """Whether all primaries have this database. Only those of Valkey 9 can have more than database 0."""
+    """Whether all primaries have this database. In a cluster, only Valkey 9 has databases other than 0."""
     try:
         for node in cluster.primaries:
             cluster.call_in(node, database, "PING")

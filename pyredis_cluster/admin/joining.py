@@ -35,9 +35,9 @@ def wait_until_joined(
 ) -> None:
     """Wait until all nodes agree on the owners of the slots, and future replicas know their primaries.
 
-    It does not wait until every node knows every other one: a node that was told to forget another ignores
-    gossip about it for a minute. About every 20 seconds it prints which nodes do not reach each other. The
-    sixth time it also raises AdminError.
+    Does not wait until every node knows every other one, because after CLUSTER FORGET a node ignores gossip
+    about the forgotten node for a minute. About every 20 seconds, prints a warning that names the nodes that
+    cannot reach each other. Raises AdminError after the sixth warning.
     """
     console = environment.console
     console.write("Waiting for the cluster to join\n")

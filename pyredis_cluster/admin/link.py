@@ -130,7 +130,8 @@ class NodeLink(Link):
         connection_type: Any = redis.Connection
         if credentials.tls is not None:
             connection_type = functools.partial(_TlsConnection, credentials.tls)
-        # Keep redis-py from sending its name first, because a node with a password refuses that before login.
+        # Stop redis-py from sending its library name (CLIENT SETINFO) when it connects: a node with a
+        # password refuses that command before login.
         introduction = ("driver_info",) if "driver_info" in _PARAMETERS else ("lib_name", "lib_version")
         self._connection = connection_type(
             host=address.host,

@@ -33,8 +33,8 @@ class MoveOptions:
 class _DifferentValuesError(AdminError):
     """The source and the target of a move have different values for a key.
 
-    The messages that are printed before this error also end the line of dots that shows the progress. So the
-    code that catches it must not print another line end.
+    Progress is printed as a line of dots. That line has already been ended when this error is raised, so the
+    code that catches the error must not print another newline.
     """
 
 
@@ -204,7 +204,7 @@ class SlotMover:
                 raise reply
 
     def _hears_of(self, node: Node, owner: Node, slot: int) -> bool:
-        """Whether a node knows the new owner, or learns of it within a few seconds."""
+        """Whether `node` lists `owner` as the owner of `slot`. Polls for up to a few seconds."""
         # Connect again, since the node may have closed the connection: in Valkey, SETSLOT blocks, and a node
         # that becomes a replica disconnects blocked clients.
         self._cluster.links[node].close()

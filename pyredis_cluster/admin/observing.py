@@ -88,7 +88,7 @@ class Observer:
             member.failure = str(error).rpartition(": ")[2].strip()
 
     def _ask(self, address: Address) -> Answers:
-        """Ask a node for its state and for the nodes of its cluster: none if it is not in cluster mode.
+        """Query a node's state and its list of cluster nodes. The list is empty outside cluster mode.
 
         Raises UnreachableError, ReplyError, AdminError.
         """

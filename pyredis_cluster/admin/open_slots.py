@@ -251,7 +251,9 @@ def gather_steps(node: Node, owner: Node, slot: int) -> list[Step]:
 
 
 def plan_multiple_owners(slot: int, holdings: Sequence[Holding]) -> FixPlan:
-    """Plan to leave one owner: of the nodes that own the slot or have keys of it, the one with the most keys.
+    """Plan the repair of a slot that several primaries own or have keys in.
+
+    The primary with the most keys in the slot becomes its only owner.
 
     `holdings` has the state of the slot on every primary.
     """

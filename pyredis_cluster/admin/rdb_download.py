@@ -17,8 +17,9 @@ from pyredis_cluster.admin.tls import TlsOptions
 
 _CONNECT_LIMIT_S = 10.0
 _SILENCE_LIMIT_S = 60.0
-"""Seconds that a node may send nothing. While it prepares the data, it sends a line every 10 s by default
-(`repl-ping-replica-period`).
+"""Read timeout of the download, in seconds.
+
+While a node prepares the data, it sends a line every 10 s by default (`repl-ping-replica-period`).
 """
 
 _LINE_LIMIT = 4096

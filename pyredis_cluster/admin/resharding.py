@@ -29,7 +29,8 @@ def plan_reshard(sources: Sequence[Node], wanted: int) -> list[SlotMove]:
     if not total:
         return []
     plan: list[SlotMove] = []
-    # Nodes with the same number of slots keep their order, as in redis-cli with the C library of Linux.
+    # The sort is stable: nodes with equally many slots keep their order, as they do in redis-cli on Linux,
+    # where the order depends on the C library.
     for rank, node in enumerate(sorted(sources, key=lambda node: -len(node.slots))):
         part = single(single(single(wanted) / total) * len(node.slots))
         share = math.floor(part) if rank else math.ceil(part)

@@ -1,4 +1,4 @@
-"""Rounds to single precision, as redis-cli does, so that it and this package compute the same slot counts."""
+"""Rounds floats to single precision (C's `float`), to compute the same slot counts as redis-cli."""
 
 from __future__ import annotations
 

@@ -12,7 +12,10 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _RUNS_TOLD = 4
 _LAG_TOLD_BYTES = 1024
-"""Smaller lags are not shown. They are normal: the primary goes on writing before its replica is asked."""
+"""A replication lag below this number of bytes is not shown.
+
+Such a lag is normal: the primary and the replica are queried at different moments, while writes continue.
+"""
 
 
 @dataclass(frozen=True, slots=True)

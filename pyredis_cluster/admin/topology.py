@@ -16,7 +16,7 @@ _IMPORTING = "-<-"
 
 @dataclass(slots=True, eq=False)
 class Node:
-    """A node as CLUSTER NODES describes it: in its own reply if it could be asked, else in another node's.
+    """A cluster node, parsed from its own CLUSTER NODES reply or, if it is unreachable, another node's.
 
     `migrating` has each slot that this node is sending to another one, with the id of the receiving node.
     `importing` has each slot that this node is receiving, with the id of the sending node.
@@ -100,7 +100,7 @@ def _read_slots(node: Node, word: str) -> None:
 
 
 def signature(nodes: Iterable[Node]) -> list[tuple[str, list[int]]]:
-    """The owners of all slots in a reply to CLUSTER NODES, in a form that is equal for nodes that agree."""
+    """Sorted (node id, slots) pairs from a CLUSTER NODES reply, for comparing the replies of two nodes."""
     return sorted((node.node_id, sorted(node.slots)) for node in nodes if node.slots)
 
 

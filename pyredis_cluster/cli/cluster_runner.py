@@ -105,7 +105,9 @@ _COMMON = (
 )
 
 _IGNORED_YES = click.option("--cluster-yes", is_flag=True, hidden=True, expose_value=False)
-"""`--cluster-yes` for commands that have no question for it to answer, since redis-cli accepts it everywhere.
+"""A hidden `--cluster-yes` option without effect, for the commands that do not use it.
+
+redis-cli accepts this option with every command.
 """
 
 

@@ -199,9 +199,9 @@ def _announced(announce: str | None) -> tuple[str, int]:
 def _placed(wanted: Shape, given: set[str], directory: str | None, held: contextlib.ExitStack) -> Shape:
     """Decide how many nodes `up` starts, and on which ports.
 
-    Returns the values of the last start in `directory`, or else `wanted`. With `--port auto`, a new directory
-    gets free ports, which stay reserved until `held` is closed. `given` names the options set on the command
-    line. Raises UpError, for example if one of them differs from the last start.
+    Returns the node counts and port stored in `directory` by the last start, or else `wanted`. With `--port
+    auto`, a new directory gets free ports, which stay reserved until `held` is closed. `given` names the
+    options set on the command line. Raises UpError, for example if one of them differs from the last start.
     """
     before = remembered(directory)
     if before is not None:

@@ -101,7 +101,8 @@ def _access(arguments: Sequence[str]) -> _Access:
     from pyredis_cluster.config.bind import client_host
     from pyredis_cluster.config.command_line import parse_command_line
 
-    with contextlib.suppress(UpError):  # raised if only a hash of the password is known
+    # UpError is raised if the configuration has only a hash of the password.
+    with contextlib.suppress(UpError):
         if arguments[:1] != ["up"]:
             config = load_config(parse_command_line(list(arguments)))
             host = client_host(config.words("bind"))
@@ -137,7 +138,10 @@ def _certificates(directory: str | None) -> str:
 
 
 def _tls_of(config: Config) -> TlsOptions | None:
-    """TLS options with the server's own certificate, which it also accepts from clients; None without one."""
+    """Client TLS options that use the server's own certificate; None if the server has no certificate.
+
+    The server also accepts its own certificate from clients.
+    """
     if not config.text("tls-cert-file"):
         return None
     return TlsOptions(
@@ -162,8 +166,8 @@ def _problem(port: int, access: _Access) -> str:
         return getattr(error, "strerror", None) or str(error)
     ping, info = replies[-2:]
     if isinstance(ping, hiredis.ReplyError):
-        # The node refuses the password, which was changed after the start. But it answers, so report no
-        # problem, although the state of the cluster stays unknown.
+        # NOAUTH or NOPERM means that the password was changed after the start. The node does answer, so count
+        # it as healthy, although the state of the cluster stays unknown.
         return "" if str(ping).startswith(("NOAUTH", "NOPERM")) else str(ping)
     if isinstance(info, bytes) and b"cluster_state:ok" not in info:
         return "the cluster is down"

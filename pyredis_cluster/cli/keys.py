@@ -17,7 +17,7 @@ WaitForKey = Callable[[float], str]
 
 @contextlib.contextmanager
 def pressed_keys() -> Iterator[WaitForKey]:
-    """Have the terminal deliver each key at once and without showing it, inside a with-block.
+    """Turn off the terminal's line buffering and echo in a with-block. Yields a function that reads a key.
 
     Ctrl-C still interrupts the program.
     """

@@ -28,8 +28,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             from pyredis_cluster.cli.commands import run_subcommand
 
             return run_subcommand(words)
-        # While modules are imported, garbage collection takes time and frees nothing. The server turns it on
-        # again.
+        # Disable garbage collection during the imports, where it takes time and frees nothing. It is enabled
+        # again when the server starts.
         gc.disable()
         from pyredis_cluster.cli.redis_server import run_redis_server
 

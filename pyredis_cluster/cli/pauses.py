@@ -1,16 +1,16 @@
-"""Keeps garbage collection short, in programs that do nothing but run servers.
+"""Keeps garbage collection pauses short, in programs that do nothing but run servers.
 
 Python frees most objects without the garbage collector, as soon as nothing refers to them. The collector
 finds unused objects that refer to each other. A full collection looks at every key, which takes 90 ms per
-million keys, and the server does nothing else meanwhile. So after a full collection that has taken long, the
-objects that exist are exempted from later ones.
+million keys, and the server does nothing else meanwhile. So after a slow full collection, all existing
+objects are exempted from later collections with `gc.freeze`.
 
 Python starts a collection when the number of objects has grown. If keys are deleted as fast as others are
-added, it does not, and the new keys would all wait for one long collection. So a timer also collects while
-many keys change.
+added, that number stays the same, and new keys would pile up until one long collection scans them all. So a
+timer also starts collections while many keys change.
 
-An ordinary client is freed without the collector when it leaves. If many exempted clients remain in memory
-anyway, one collection looks at all objects again.
+The objects of a client are normally freed by reference counting when it disconnects. If many exempted clients
+stay in memory after disconnecting, the exemption is lifted for one full collection.
 """
 
 from __future__ import annotations
@@ -30,17 +30,21 @@ if TYPE_CHECKING:
 
 _LONG_NS = 2_000_000
 _SURVIVALS = 5
-"""A full collection can run after this many collections of the second generation. With 10, Python's default,
-more new objects would come together until then, and the full collection would take longer.
+"""The third value of `gc.set_threshold`: how many collections of generation 1 precede a full collection.
+
+With Python's default of 10, more new objects would accumulate, and each full collection would take longer.
 """
 _MOST_LEFT = 10_000
-"""When this many exempted clients have left but were not freed, a collection looks at all objects again.
+"""How many disconnected clients `gc.freeze` may keep in memory before all objects are collected again.
 
 Until then, each of these clients still takes some kilobytes of memory.
 """
 _MANY_CHANGES = 1000
 _BUSY_INTERVAL_MS = 15
-"""The time between two collections of new objects while each such interval has `_MANY_CHANGES`."""
+"""The interval of the timer that runs garbage collections under a heavy write load.
+
+The timer repeats as long as there are at least `_MANY_CHANGES` changes of keys per interval.
+"""
 
 
 class ShortCollections:
@@ -53,7 +57,7 @@ class ShortCollections:
         self._exempt: weakref.WeakSet[object] = weakref.WeakSet()
         """The exempted connections that are still in memory."""
         self._timed_ns = 0
-        """The duration of the timer's collections since its last full one."""
+        """The total time spent in timer-driven garbage collections since the timer last ran a full one."""
 
     def begin(self) -> None:
         """Start to watch Python's garbage collections, and let full ones run more often."""
@@ -71,7 +75,8 @@ class ShortCollections:
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 
     def _collect_new(self) -> None:
-        if not gc.isenabled():  # data is being loaded
+        # Garbage collection is disabled while a server loads its data.
+        if not gc.isenabled():
             return
         if self._timed_ns > _LONG_NS // 2:
             self._timed_ns = 0

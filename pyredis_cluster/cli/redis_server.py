@@ -273,7 +273,8 @@ def handle_signals(
 def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
     """Set up the process for its only server: garbage collection, SIGCONT, and reports of crashes.
 
-    Call this before the server starts, because it then applies `oom-score-adj`.
+    Call this before starting the server: at its start, a server applies `oom-score-adj` only if it is marked
+    as the only one in the process.
     """
     server.owns_process = True
     handle_continuing(loop, [server])

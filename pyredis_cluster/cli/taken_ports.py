@@ -38,7 +38,7 @@ class Owner(NamedTuple):
 
 
 def taken(address: str, ports: Iterable[int]) -> list[int]:
-    """Those of the given ports on which a server cannot listen."""
+    """The ports in `ports` on which a server cannot listen, because they are in use or access is denied."""
     return [port for port in ports if _error_of(address, port)]
 
 
@@ -75,7 +75,7 @@ def _error_of(address: str, port: int) -> int:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_STREAM) as probe:
-            # Set the same option as servers do, so that old connections in TIME_WAIT do not block the port.
+            # Set SO_REUSEADDR as the servers do, so that old connections in TIME_WAIT do not block the port.
             if os.name == "posix":
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((address, port))

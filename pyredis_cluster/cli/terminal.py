@@ -121,9 +121,9 @@ class _Bar:
         self._progress.advance(self._task)
 
     def write(self, text: str) -> None:
-        """Print the complete lines, and keep an unfinished one until its end arrives.
+        """Print the complete lines in `text` above the bar. An incomplete line is buffered until its newline.
 
-        Lines are collected for a moment, because each output draws the bar again.
+        Lines are printed in batches, because every print redraws the bar.
         """
         lines, newline, self._unfinished = (self._unfinished + text).rpartition("\n")
         if newline:

@@ -157,7 +157,10 @@ def _processes() -> Launch:
 
 
 def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
-    """Write the files that say when `appendonly` was turned off, if an older version of `up` wrote none."""
+    """For each node, add the mark file that records when the AOF was turned off (see `mark_old_aof`).
+
+    Directories from older versions of `up` lack this file.
+    """
     from pyredis_cluster.cli.up_data import mark_old_aof
 
     for node in plans:

@@ -4,8 +4,9 @@ Redis loads the append-only file (AOF) if `appendonly` is yes and the snapshot i
 file is newer or the only one. Nodes of `up` load the newest file, and then turn the AOF on or off.
 
 The times of these files alone do not tell which is newest: a snapshot may be completed after the last write
-to the AOF and still lack that write, because it was begun earlier. So while the AOF is off, a mark file lies
-beside it. Its time says when the AOF was turned off, and a snapshot from after that time is newer.
+to the AOF and still lack that write, because it was begun earlier. So while the AOF is off, a mark file is
+kept in the data directory. Its modification time records when the AOF was turned off. Only a snapshot written
+after that time counts as newer than the AOF.
 """
 
 from __future__ import annotations

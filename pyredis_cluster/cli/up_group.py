@@ -1,7 +1,7 @@
-"""The configuration files of `pyredis-cluster up --sentinels`, which keep the roles of its nodes.
+"""The configuration files of `pyredis-cluster up --sentinels`, which store each node's role.
 
-A replica's redis.conf names its primary, and sentinels have the file rewritten after a failover. So nodes
-that are started again from a directory have the roles that they had last.
+A replica's redis.conf names its primary, and after a failover the sentinels make the servers rewrite that
+file. So nodes that are restarted with the same `--dir` keep their latest roles.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _AUTH_PASS = ("sentinel", "auth-pass", MASTER_NAME)
 
 
 def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
-    """Write the files of new servers and sentinels, and bring existing ones up to date.
+    """Create or update the configuration file of each server and sentinel.
 
     In existing files, sentinels get the present user and password, and servers get their roles from the
     primary that the sentinels agreed on last. Raises OSError and UpError.

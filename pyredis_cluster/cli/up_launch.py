@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from typing import IO, Any, NamedTuple, NoReturn
 
 CAN_FORK = sys.platform == "linux"
-"""Other systems have no fork, or system libraries that do not work after one."""
+"""Whether nodes are started by `os.fork`. Outside Linux, fork is missing or breaks system libraries."""
 
 
 class Launched(NamedTuple):
@@ -80,8 +80,8 @@ def _fork(name: str, others: Sequence[Launched]) -> Launched:
     pid = os.fork()
     if not pid:
         for other in others:
-            # Close the pipes of the other nodes. Each node ends at the end of its input, which comes only
-            # when all copies of the pipe's other end are closed.
+            # Close the inherited pipes of the other nodes. A node exits at EOF on its standard input, and
+            # gets EOF only when all copies of the pipe's write end are closed.
             other.requests.close()
             other.answers.close()
         _be_node(name, requests, answers)

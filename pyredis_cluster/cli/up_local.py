@@ -106,7 +106,7 @@ class RecentWarnings:
 
 
 def start_log(config: Config, node: NodePlan, lines: Lines, clock: ServerClock | None = None) -> NodeLog:
-    """Open the log of one node. Raises UpError where the system log is wanted and there is none."""
+    """Open the log of one node. Raises UpError if syslog is enabled but not available."""
     # All nodes have the same process id, so each log line starts with the port of its node.
     mark = b"%d " % node.port
     log = Log(clock or SystemClock(), lambda data: lines.write(mark + data))
@@ -260,8 +260,8 @@ class LocalFleet:
         count = self._options.shape.server_count
         await self._start_all(self._servers[:count])
         said = self._lines.kept_count
-        # Sentinels start last: if one finds a replica without a link to its primary, it looks again only much
-        # later.
+        # Start the sentinels last: a sentinel that finds a replica not yet connected to its primary checks
+        # that replica again only much later.
         await self._start_all(self._servers[count:])
         # Do not print the log lines in which sentinels name the servers that they watch: the table that `up`
         # prints shows these servers.

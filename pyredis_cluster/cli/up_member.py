@@ -11,8 +11,8 @@ from pyredis_cluster.cli.up_data import UpServer
 class LocalNode:
     """A node that clients can end and start again.
 
-    `make` makes a server from the files on the disk; it is called for each start. `replaced` is called with
-    the old and the new server when the node is started again. Raises what `make` raises.
+    `make` is called at each start to create a server from the node's files. `replaced` is called with the old
+    and the new server when the node is started again. Exceptions from `make` are not caught.
     """
 
     def __init__(

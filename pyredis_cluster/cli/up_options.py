@@ -27,7 +27,7 @@ HIGHEST_PORT = 65535
 BUS_PORT_OFFSET = 10000
 MASTER_NAME = "mymaster"
 READY_S = 60.0
-"""Seconds that all nodes together may take to become ready. Each node adds one second."""
+"""The timeout in seconds for all nodes to become ready. Callers add one second per node."""
 
 _LOG_FILE = "server.log"
 _LOOPBACK = ("127.", "localhost")
@@ -159,7 +159,7 @@ def _similar(name: str) -> str:
 
 
 def with_options_of(last: LastStart, options: UpOptions, given: Iterable[str]) -> UpOptions:
-    """The options, completed by those of the last start with the same directory.
+    """Return `options`, with missing values taken from the last start in the same directory.
 
     `given` names the fields that the command line has set. A directive replaces all lines that the last start
     had for the same directive. Raises UpError if the options do not fit the directory.
@@ -348,7 +348,7 @@ def fixed_lines(node: NodePlan) -> list[bytes]:
 
 
 def sentinel_lines(options: UpOptions) -> list[bytes]:
-    """The options for all nodes as configuration lines for a sentinel. Raises UpError."""
+    """The shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
     config = shared_config(options)
     names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
     # A sentinel refuses to start if its file has a directive that its version does not know.

@@ -31,7 +31,7 @@ from pyredis_cluster.cli.up_report import PRIMARY, NodeReport, cannot_save, comp
 from pyredis_cluster.cli.up_shape import UpError
 
 _PATIENCE_S = 5.0
-"""Seconds that nodes without a directory may take to end before they are killed."""
+"""Seconds to wait for nodes to exit before killing them. With `--dir`, there is no such limit."""
 
 
 class NodeProcess:
@@ -172,7 +172,8 @@ class ProcessFleet:
     async def _start_in_order(self) -> None:
         await self._all(LOADED, self._processes)
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
-        # finds a replica without a link looks again even later. So each starts after the nodes that it needs.
+        # finds a disconnected replica checks it again even later. So start primaries first, then replicas,
+        # then sentinels.
         servers = [each for each in self._processes if not each.node.is_sentinel]
         replicas = [each for each in servers if starts_as_replica(each.node)]
         await self._begin([each for each in servers if each not in replicas])

@@ -1,4 +1,4 @@
-"""Which nodes `pyredis-cluster up` has, and what a `--dir` directory remembers of its last start."""
+"""The node counts and ports of `pyredis-cluster up`, and the options stored in `--dir` between starts."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ class UpError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """The number of nodes and the first port. Nodes in a `--dir` directory always keep these values.
+    """The number of nodes and the first port. These cannot change between starts with the same `--dir`.
 
-    `replicas` is the number for each primary. With sentinels there is one primary, which is no cluster node.
+    `replicas` is the number for each primary. With sentinels there is one primary, and it does not run in
+    cluster mode.
     """
 
     primaries: int
@@ -92,7 +93,7 @@ def _from_json(found: Any) -> LastStart:
 
 
 def remember(directory: str | None, start: LastStart) -> None:
-    """Write the options of a start into its directory, if it has one. Raises OSError."""
+    """Save the options `start` in `directory`; do nothing if that is None. Raises OSError."""
     if directory is None:
         return
     options = asdict(start)

@@ -246,7 +246,7 @@ def client_unblock(call: Call, argv: list[bytes]) -> Reply:
 def client_pause(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT PAUSE timeout [WRITE | ALL]
 
-    `OK`: for `timeout` milliseconds, commands of clients are delayed, with WRITE only those that may write.
+    `OK`. Client commands are delayed for `timeout` milliseconds. WRITE delays only commands that may write.
     Raises errors for an invalid timeout or mode.
     """
     if len(argv) > 4:

@@ -14,7 +14,7 @@ from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply, Verbatim
 clients = Group("connection")
 
 CONNECTION = Category.CONNECTION
-"""The ACL category of the subcommands. The container CLIENT itself has none."""
+"""The ACL category of the subcommands of CLIENT. The parent command CLIENT itself has none."""
 
 clients.container("CLIENT", since="2.4.0", summary="A container for commands about client connections.")
 
@@ -177,7 +177,7 @@ def client_no_evict(call: Call, argv: list[bytes]) -> Reply:
 def client_no_touch(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT NO-TOUCH <ON | OFF>
 
-    `OK`. With ON, this client's commands, except TOUCH, do not change when keys were last used. Raises
+    `OK`. With ON, this client's commands, except TOUCH, do not update the last access time of keys. Raises
     SYNTAX_ERROR for any other word.
     """
     session = call.session

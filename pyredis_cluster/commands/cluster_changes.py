@@ -214,8 +214,8 @@ def meet(call: Call, argv: list[bytes]) -> Reply:
 def forget(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER FORGET node-id
 
-    `OK`: this node and, through it, the others remove the given node, and keep it out for a minute. Raises an
-    error for an unknown node, for this node itself, and for its primary.
+    `OK`: this node removes the given node, ignores it for a minute, and tells the other nodes to do the same.
+    Raises an error for an unknown node, for this node itself, and for its primary.
     """
     cluster_node(call).forget(as_text(argv[2]))
     return OK

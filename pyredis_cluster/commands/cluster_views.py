@@ -112,8 +112,8 @@ def info(call: Call, argv: list[bytes]) -> Reply:
 def info_without_links(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER INFO
 
-    The state of the cluster, as lines of `field:value`. The field about the buffers of links, which 7.0
-    added, is left out.
+    The state of the cluster, as lines of `field:value`. The field
+    `total_cluster_links_buffer_limit_exceeded`, added in 7.0, is left out.
     """
     text = cluster_node(call).info_text()
     return Verbatim(

@@ -201,8 +201,8 @@ command.before("7.0.0", "COMMAND", tips=("nondeterministic_output",))
 def command_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """COMMAND
 
-    An array with information about each command. In Redis 6.2 this ends with the ACL categories: there are no
-    tips, key specifications or subcommands.
+    An array with information about each command. In Redis 6.2, each entry ends with the ACL categories: there
+    are no tips, key specifications or subcommands.
     """
     return [describe_briefly(each) for each in _listed(call)]
 

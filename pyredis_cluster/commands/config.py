@@ -74,7 +74,7 @@ def config_set(call: Call, argv: list[bytes]) -> Reply:
     try:
         return _set(call, argv)
     except RefusedSettingError as refusal:
-        # INFO counts only errors of the class CommandError itself, not of its subclasses. So raise one.
+        # Re-raise as a plain CommandError, because the error statistics of INFO do not count subclasses.
         raise CommandError(refusal.message) from None
 
 

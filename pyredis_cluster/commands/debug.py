@@ -57,7 +57,7 @@ _NOT_HERE = frozenset(
         "stringmatch-test",
     }
 )
-"""Subcommands of Redis that are refused: they restart the server, or need something that it lacks."""
+"""Redis's DEBUG subcommands that are refused: they restart the server, or need features that it lacks."""
 
 _SINCE_7_0 = frozenset(
     {
@@ -122,7 +122,8 @@ def _sleep(call: Call, argv: list[bytes]) -> Reply:
     if 0 < seconds < _SLEEP_MAX_S:
         server = call.server
         server.host.freeze(1000 * seconds)
-        # The server freezes only after this function returns, so add the sleep to the command's duration.
+        # The sleep takes place after this function returns, outside the measured duration of the command. So
+        # add it to that duration here.
         server.slept_ns += int(seconds * 1_000_000_000)
         server.blocking.not_before_ms = call.now_ms + int(1000 * seconds)
     return OK

@@ -58,10 +58,10 @@ def pause_cron(call: Call, argv: list[bytes]) -> Reply:
 def reply_buffer(call: Call, argv: list[bytes]) -> Reply:
     """REPLYBUFFER <RESIZING 0|1 | PEAK-RESET-TIME <ms | NEVER | RESET>>: `OK`.
 
-    The sizes of reply buffers, which CLIENT LIST shows and `maxmemory-clients` counts, follow the largest
-    output that each client recently got. RESIZING 0 stops that, and 1 allows it again. PEAK-RESET-TIME sets
-    after how many milliseconds the largest output is forgotten (NEVER: not at all; RESET: 5000, the default).
-    Raises an error for an invalid number.
+    Each client's reply buffer is resized to fit its recent peak output. CLIENT LIST shows this size, and
+    `maxmemory-clients` counts it. RESIZING turns the resizing off (0) or on (1). PEAK-RESET-TIME sets the
+    milliseconds after which the peak is reset (NEVER: not at all; RESET: 5000, the default). Raises an error
+    for an invalid number.
     """
     option, settings = argv[2].lower(), call.server.debug
     if option == b"peak-reset-time":

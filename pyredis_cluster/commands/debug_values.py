@@ -20,7 +20,7 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 _MAX_PLAIN_BYTES = (1 << 32) - (1 << 20)
 _TRIMMED_FROM_BYTES = 32 << 10
-"""If a new string is at least this long, Redis frees its spare bytes when they exceed a tenth of it."""
+"""The string length from which Redis frees a new string's unused capacity, if that is over 10% of it."""
 _BAD_THRESHOLD = CommandError("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
 _NO_QUICKLIST = CommandError("ERR Not a quicklist encoded object.")
 _NO_SDS = CommandError("ERR Not an sds encoded string.")

@@ -131,8 +131,8 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     if ttl_ms < 0:
         raise _INVALID_TTL
     keyspace = call.keyspace
-    # Redis 8.4 sends RESTORE with a checksum of 0 in slot migrations. Such payloads also reach its replicas
-    # and its AOF.
+    # From 8.4 on, accept a checksum of 0 without verifying it. Redis sends such payloads in slot migrations,
+    # and they also reach its replicas and its AOF.
     is_unchecked = argv[3].endswith(bytes(8)) and has(call.server.version, "8.4.0")
     value = restore_payload(
         argv[3],

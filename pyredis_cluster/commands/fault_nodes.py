@@ -91,7 +91,8 @@ def _replace(call: Call, argv: list[bytes], port: int, schedule: Schedule) -> Re
     server = call.server
 
     def begin(done: Callable[[Reply], object]) -> None:
-        if server.cluster is None and port == server.config.client_port:  # this needs no server group
+        # A standalone server can simulate its own replacement, without access to other nodes.
+        if server.cluster is None and port == server.config.client_port:
             replace_endpoint(server, schedule, lambda closed: done(replacement_reply(port, closed)))
         else:
             _server_group(call).replace(port, schedule, done)

@@ -119,7 +119,7 @@ def _parse_options(argv: list[bytes]) -> tuple[int, int]:
 def geopos(call: Call, argv: list[bytes]) -> Reply:
     """GEOPOS key [member [member ...]]
 
-    An array with longitude and latitude for each member, or a null array if it does not exist.
+    An array with one element per member: its longitude and latitude, or a null array for a missing member.
     """
     return [
         NULL_ARRAY if score is None else list(map(PlainDouble, position_of(score)))

@@ -30,7 +30,7 @@ _NO_KEY = CommandError("ERR The specified key does not exist")
 _NOT_SPARSE = CommandError("ERR HLL encoding is not sparse")
 
 _MOST_AHEAD = 31
-"""How many more requests of the client PFADD looks at, to hash their elements in advance."""
+"""The maximum number of pipelined requests that PFADD looks ahead at, to hash their elements in one batch."""
 
 
 def _checked(value: String | None) -> String | None:

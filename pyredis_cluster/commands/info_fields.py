@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
 
 Facts = Mapping[str, str]
-"""Information about the process from the host, by field name."""
+"""INFO values about the server process, such as its id, by field name. From `Host.information`."""
 
 Fields = Iterable[tuple[str, object]]
 

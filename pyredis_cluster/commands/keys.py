@@ -60,8 +60,9 @@ def randomkey(call: Call, argv: list[bytes]) -> Reply:
             return key
         if not db.values:
             return None
-    # All keys tried so far have expired. If the last one still exists, this server does not delete expired
-    # keys (a replica, for example). Every key may be expired, so return this one to avoid an endless search.
+    # All keys tried so far have expired. If the last one was deleted, try again. If it still exists, this
+    # server keeps expired keys (as a replica does) and might have no others, so return that key to avoid an
+    # endless search.
     return key if key in db.values else randomkey(call, argv)
 
 

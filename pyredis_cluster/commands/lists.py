@@ -54,7 +54,8 @@ def lpush(call: Call, argv: list[bytes]) -> Reply:
     key = argv[1]
     value = db.values.get(key)
     if type(value) is List and key not in db.expires and keyspace.on_write is None:
-        value.lru = keyspace.lru_clock  # marks the list as used now, without a call of `Database.write`
+        # Fast path: update the access time inline, to save a call of `Database.write`.
+        value.lru = keyspace.lru_clock
     else:
         value = db.write(key, List)
         if value is None:
@@ -89,7 +90,8 @@ def rpush(call: Call, argv: list[bytes]) -> Reply:
     key = argv[1]
     value = db.values.get(key)
     if type(value) is List and key not in db.expires and keyspace.on_write is None:
-        value.lru = keyspace.lru_clock  # marks the list as used now, without a call of `Database.write`
+        # Fast path: update the access time inline, to save a call of `Database.write`.
+        value.lru = keyspace.lru_clock
     else:
         value = db.write(key, List)
         if value is None:
@@ -209,7 +211,7 @@ def _pop_count(call: Call, argv: list[bytes], *, from_head: bool) -> Reply:
 
 
 def pop_range(call: Call, key: bytes, value: List, count: int, *, from_head: bool) -> list[bytes]:
-    """Remove up to `count` elements from one end of a list. Returns them, beginning with the outermost."""
+    """Remove up to `count` elements from one end of a list. Returns them in the order they were popped."""
     length = len(value)
     count = min(count, length)
     if from_head:

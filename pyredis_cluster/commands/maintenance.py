@@ -31,8 +31,8 @@ _HELP = (
 def client_maint_notifications(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT MAINT_NOTIFICATIONS <ON | OFF> [MOVING-ENDPOINT-TYPE type]
 
-    `OK`, followed by the notifications that the client has missed. `type` is the form of the address in
-    MOVING. Raises an error for ON in RESP2.
+    `OK`, followed by the notifications that the client has missed. `type` selects the form of the new address
+    in MOVING notifications. Raises an error for ON in RESP2.
     """
     notifier, session = notifier_of(call.server), call.session
     switch, endpoint_type = argv[2].upper(), _endpoint_type(argv[3:])
@@ -65,7 +65,8 @@ def _endpoint_type(options: list[bytes]) -> bytes:
 def _with_help(handler: Handler) -> Handler:
     def client_help(call: Call, argv: list[bytes]) -> Reply:
         lines = handler(call, argv)
-        return [*lines[:-2], *_HELP, *lines[-2:]]  # the last two lines describe HELP
+        # Insert the new lines before the last two, which describe the subcommand HELP.
+        return [*lines[:-2], *_HELP, *lines[-2:]]
 
     return client_help
 

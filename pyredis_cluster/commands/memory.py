@@ -42,8 +42,8 @@ memory.before(
 def memory_usage(call: Call, argv: list[bytes]) -> Reply:
     """MEMORY USAGE key [SAMPLES count]
 
-    The bytes that the key and its value take, nil if it does not exist. For a container, the size of an
-    element is the average of `count` elements, 5 by default, 0 for all. Raises an error for a negative count.
+    The bytes that the key and its value take, nil if it does not exist. The size of a collection is estimated
+    from a sample of `count` elements (5 by default, 0 for all). Raises an error for a negative count.
     """
     samples = _DEFAULT_SAMPLES
     for at in range(3, len(argv), 2):

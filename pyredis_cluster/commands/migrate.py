@@ -176,7 +176,9 @@ class _Moving:
         return outcome.failure or OK
 
     def finish_later(self, outcome: Outcome, later: LaterReply) -> None:
-        """Finish a MIGRATE whose handler has returned. The server has run no other commands since.
+        """Finish a MIGRATE whose transfer ended after its handler returned, and reply through `later`.
+
+        The server has run no other commands in the meantime.
 
         If MIGRATE is part of a transaction, replicas get the commands before it as a separate transaction.
         """

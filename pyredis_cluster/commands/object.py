@@ -166,7 +166,7 @@ def object_freq(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _value(call: Call, key: bytes) -> Value | None:
-    """The value of `key`. Counts a hit or a miss, but publishes no event, and keeps the access time."""
+    """Look up `key`, counting a keyspace hit or miss, without an event or an update of the access time."""
     value = call.db.peek(key)
     if value is None:
         call.keyspace.misses += 1

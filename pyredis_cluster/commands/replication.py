@@ -135,10 +135,10 @@ def _acknowledge(call: Call, words: list[bytes]) -> None:
 
 
 def _introduce(replica: Replica, option: bytes, name: bytes, value: bytes) -> None:
-    """Store what a replica says about itself by an option of REPLCONF.
+    """Store the value of a REPLCONF option, such as `listening-port`, in `replica`.
 
-    `option` is the name of the option in lower case, `name` the same as the replica wrote it.
-    Raises CommandError if the option is unknown or its value is invalid.
+    `name` is the option's name as the replica sent it, and `option` is that name in lower case. Raises
+    CommandError if the option is unknown or its value is invalid.
     """
     if option == b"listening-port":
         replica.listening_port = integer(value)

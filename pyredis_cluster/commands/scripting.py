@@ -63,7 +63,10 @@ def scripting_of(server: ServerState) -> Scripting:
 
 
 def flags_of_run(server: ServerState, command: Command, argv: list[bytes]) -> CommandFlag:
-    """The flags of a request like EVAL or FCALL: those that the script declares, else those of `command`."""
+    """The command flags for an EVAL, FCALL or similar request.
+
+    They follow from the flags that the script declares. If it declares none, the flags of `command` apply.
+    """
     return scripting_of(server).flags_of(command, argv)
 
 

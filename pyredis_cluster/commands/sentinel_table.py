@@ -72,8 +72,8 @@ def role(call: Call, argv: list[bytes]) -> Reply:
 def publish(call: Call, argv: list[bytes]) -> Reply:
     """PUBLISH channel message
 
-    1. The message must be one by which another sentinel announces itself. Raises an error for any channel
-    except `__sentinel__:hello`.
+    The integer 1. A sentinel accepts only the hello messages with which other sentinels announce themselves.
+    Raises an error for any channel except `__sentinel__:hello`.
     """
     if argv[1] != HELLO_CHANNEL:
         raise _ONLY_HELLO

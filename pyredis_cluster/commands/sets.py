@@ -170,8 +170,8 @@ def smembers(call: Call, argv: list[bytes]) -> Reply:
 def smove(call: Call, argv: list[bytes]) -> Reply:
     """SMOVE source destination member
 
-    1 if the member was moved, 0 if the source does not have it. Raises WRONG_TYPE, for the destination only
-    if the source exists.
+    1 if the member was moved, 0 if the source does not have it. Raises WRONG_TYPE; the type of the
+    destination is checked only if the source exists.
     """
     _, source_key, destination_key, member = argv
     db = call.db

@@ -30,7 +30,10 @@ _LeavesSlot = Callable[[bytes, bytes], bool]
 """Takes a pattern and the key to sort. Returns whether the pattern may find keys in other slots."""
 _BLANKS = b" \t\n\v\f\r"
 _STORED_NODE_FILL = -2
-"""Redis builds a stored list with the default of `list-max-listpack-size`, not with its current value."""
+"""The node size limit for the list that SORT ... STORE creates.
+
+Redis uses the default of `list-max-listpack-size` here, not its current value.
+"""
 _COMPLEXITY = (
     "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number of "
     "returned elements. When the elements are not sorted, complexity is O(N)."
@@ -138,7 +141,10 @@ def sort_ro(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> _Options:
-    """Parse the options of SORT. A cluster refuses patterns for which `leaves_slot` is true (None: all)."""
+    """Parse the options of SORT.
+
+    A cluster node refuses BY and GET patterns for which `leaves_slot` is true, or all patterns if it is None.
+    """
     options = _Options(plain_numbers_only=call.server.refusals.sorts_plain_numbers_only)
 
     def refuse_in_cluster(pattern: bytes, name: str) -> None:

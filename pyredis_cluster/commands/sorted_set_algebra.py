@@ -113,7 +113,8 @@ def _source(call: Call, key: bytes) -> _Source:
 def _read_options(operands: _Operands, *, weighs: bool, stores: bool) -> _Operands:
     """Parse `[WEIGHTS ...] [AGGREGATE ...] [WITHSCORES]`, and store the values in `operands`.
 
-    WEIGHTS and AGGREGATE are a syntax error unless `weighs` is set, and WITHSCORES if `stores` is set.
+    WEIGHTS and AGGREGATE are a syntax error unless `weighs` is set. WITHSCORES is a syntax error if `stores`
+    is set.
     """
     options = operands.options
     count = len(operands.sources)

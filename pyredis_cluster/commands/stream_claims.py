@@ -23,8 +23,9 @@ _COUNT_TOO_HIGH = CommandError("ERR Insufficient memory, failed allocating trans
 _DEFAULT_COUNT = 100
 _MAX_COUNT = INT64_MAX // 16
 _MOST_ALLOCATED = 1 << 43
-"""For a higher COUNT, XAUTOCLAIM reports a lack of memory. Redis allocates 16 bytes for each entry, and no
-machine has that much.
+"""The highest COUNT that XAUTOCLAIM accepts without an "Insufficient memory" error.
+
+Redis allocates 16 bytes times COUNT in advance, which fails on any machine above this limit.
 """
 _LOOKED_AT_PER_CLAIM = 10
 

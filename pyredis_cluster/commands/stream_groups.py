@@ -16,7 +16,7 @@ from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import OK, Reply
 
 GROUP_EVENT = NOTIFY_STREAM | NOTIFY_UNTOUCHED
-"""The class of events about consumer groups. WATCH ignores such changes of a stream."""
+"""The keyspace event class for changes to consumer groups. Such changes do not trigger WATCH."""
 
 _NO_KEY = CommandError(
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the "
@@ -34,7 +34,7 @@ def no_group_of_key(key: bytes, name: bytes) -> CommandError:
 
 
 def consumer_of(call: Call, key: bytes, group: StreamGroup, name: bytes) -> StreamConsumer:
-    """Get the consumer `name`, and note that it has sent a command now. If it does not exist, create it."""
+    """Return the consumer `name` of `group`, creating it if necessary, and update its last-seen time."""
     consumer = group.consumers.get(name)
     if consumer is None:
         consumer = group.consumers[name] = StreamConsumer(name, call.now_ms)

@@ -14,7 +14,7 @@ _NEGATIVE_IDLE_TIME = CommandError("ERR min-idle-time must be a positive integer
 _NO_GROUP_OPTION = CommandError("ERR Missing GROUP option for XREADGROUP")
 
 _LATEST_MS = 1 << 50
-"""Used as the current time to check that a timeout ends within 64 bits. No clock shows a later time.
+"""A far-future Unix time that stands in for "now" when checking that now + timeout fits into 64 bits.
 
 The real time cannot be used, because parsed requests are cached.
 """

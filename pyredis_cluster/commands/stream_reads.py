@@ -55,7 +55,7 @@ class ReadRules:
 _RULES = ReadRules()
 
 ReadNew = Callable[[Call, ReadRules, ReadOptions, bytes, Stream, StreamGroup, StreamConsumer], bytes | None]
-"""Serves the id `>` for one key. Returns the encoded entries, or None if there are none."""
+"""A function that delivers a stream's new entries (id `>`) for XREADGROUP. Returns them encoded, or None."""
 
 
 def _key_positions(argv: list[bytes]) -> list[int]:

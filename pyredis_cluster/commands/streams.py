@@ -18,8 +18,10 @@ from pyredis_cluster.protocol.reply import NULL_ARRAY, OK, Raw, Reply
 streams = Group("stream", Category.STREAM)
 
 NewEntry = tuple[list[bytes], StreamId | None, bool, bool]
-"""What XADD requests: fields and values, the id (None for `*`), whether the server chooses the sequence
-number, and whether a missing stream is created.
+"""The parsed arguments of XADD.
+
+The items are: fields and values, the id (None for `*`), whether the server chooses the sequence number, and
+whether a missing stream is created.
 """
 
 _ZERO_ID = CommandError("ERR The ID specified in XADD must be greater than 0-0")

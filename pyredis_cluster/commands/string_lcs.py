@@ -17,9 +17,9 @@ _NOT_STRINGS = CommandError("ERR The specified keys must contain string values")
 _LENGTH_AND_INDEXES = CommandError("ERR If you want both the length and indexes, please just use IDX.")
 _TOO_LARGE = CommandError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 _CELL_BYTES = 4
-"""The bytes that Redis allocates for each pair of positions.
+"""The size of a cell in Redis's LCS table, which has one cell for each pair of positions in the strings.
 
-This server uses bits, but has the same limit.
+This server needs only bits, but refuses the same inputs: the table must fit into `proto-max-bulk-len`.
 """
 
 

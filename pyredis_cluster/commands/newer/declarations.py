@@ -1,4 +1,4 @@
-"""Changes to the flags, categories and key specifications of commands that work as before."""
+"""Changes to the flags, categories and key specifications of commands whose handlers stay the same."""
 
 from __future__ import annotations
 

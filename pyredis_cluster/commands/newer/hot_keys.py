@@ -241,7 +241,7 @@ def _hottest(metric: Metric, count: int, unit: int) -> list[Reply]:
 def help_(call: Call, argv: list[bytes]) -> Reply:
     """HOTKEYS HELP
 
-    An array of lines.
+    The help text, as an array of status lines.
     """
     return help_lines(argv[0], _HELP)
 

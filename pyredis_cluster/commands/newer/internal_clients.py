@@ -46,7 +46,9 @@ def _auth(older: Handler, call: Call, argv: list[bytes]) -> Reply:
 def _debug(older: Handler, call: Call, argv: list[bytes]) -> Reply:
     """DEBUG <INTERNAL_SECRET | MARK-INTERNAL-CLIENT [UNMARK]>
 
-    The checksum of the secret, or `OK`. `older` runs all other subcommands.
+    INTERNAL_SECRET: the CRC-16 of the secret with which nodes log in to each other. MARK-INTERNAL-CLIENT:
+    `OK`; this connection now counts as internal, or with UNMARK no longer does. Other subcommands go to the
+    handler `older`.
     """
     match [word.lower() for word in argv[1:]]:
         case [b"internal_secret"]:

@@ -95,7 +95,7 @@ def _digest(value: String) -> bytes:
 
 
 def _compare(value: String | None, comparison: int, operand: bytes) -> bool:
-    """Whether a value meets a comparison such as IFEQ. A missing value equals nothing."""
+    """Whether a value meets a comparison such as IFEQ. A missing value (None) is unequal to any operand."""
     if value is None:
         is_equal = False
     elif comparison & (IFEQ | IFNE):

@@ -16,7 +16,7 @@ COMPARISONS = IFEQ | IFNE | IFDEQ | IFDNE
 TIME_SYNTAX = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"
 
 Known = Mapping[bytes, tuple[int, int]]
-"""The options of a command: for each name its flag, and the flags of options that must not precede it."""
+"""Maps each option name of a command to (its flag, the flags of the options that must not precede it)."""
 
 
 @dataclass(slots=True)
@@ -68,7 +68,8 @@ class Options:
 def has_passed(call: Call, when_ms: int) -> bool:
     """Whether a key or field that gets this expiry time must be deleted at once.
 
-    A replica, and a server that loads an AOF, keep it until a command deletes it.
+    Always False on a replica and while an AOF is loaded: the key or field then stays until a command deletes
+    it.
     """
     keyspace = call.keyspace
     return when_ms <= keyspace.now_ms and keyspace.expires_on_access and not keyspace.keeps_expired

@@ -97,7 +97,8 @@ def meet_at_valid_ports(call: Call, argv: list[bytes]) -> Reply:
 def failover(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER FAILOVER [FORCE] [TAKEOVER] [REPLICAID node-id]
 
-    `OK`: the failover has begun. Only the primary may send REPLICAID, to name its successor at a shutdown.
+    `OK`: the failover has begun. REPLICAID is accepted only from the primary, which sends it at shutdown to
+    name the replica that takes over.
     """
     node = cluster_node(call)
     options = set()

@@ -1,8 +1,9 @@
 """CLUSTERSCAN iterates over the keys of a whole cluster, slot by slot.
 
-A cursor is `ORDER-{TAG}-POSITION`. Clients and nodes route it like a key, so the tag leads to the owner of
-the next slot. ORDER names the order of keys to which the position refers; a node with another order starts
-the slot again. Here the keys of a slot are ordered by their CRC-32, which is the same on all nodes.
+A cursor is `ORDER-{TAG}-POSITION`. Clients and nodes route it like a key, so the hash tag sends the request
+to the owner of the next slot to scan. ORDER identifies the key ordering that POSITION refers to; a node that
+orders keys differently scans the slot from its start. Here the keys of a slot are ordered by their CRC-32,
+which is the same on all nodes.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ _CURSOR = re.compile(rb"([^-]*)-([^-]*)-\+?([0-9]{1,20})")
 _LITERAL_START = re.compile(rb"[^*?[\\]*")
 _TAGGED = re.compile(rb"[^{]*\{[^}]+\}")
 _MOST_CALLS_PER_SLOT = 32
-"""Limits the CLUSTERSCAN calls per slot, since each reads all keys of the slot. Replies may exceed COUNT."""
+"""CLUSTERSCAN finishes a slot in about this many calls at most, because each call reads all of its keys.
+
+For a large slot, a reply therefore has more keys than COUNT asks for.
+"""
 
 cluster = Additions("cluster")
 

@@ -25,7 +25,7 @@ def shutdown_of_node(call: Call, argv: list[bytes]) -> Reply:
     """SHUTDOWN [[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT]
 
     No reply. With SAFE, raises an error on a primary with slots, unless FORCE is given. With FAILOVER, a
-    replica that has all data takes over at once; that raises an error outside of a cluster.
+    replica that has all data takes over at once. FAILOVER raises an error outside a cluster.
     """
     words = [word.lower() for word in argv]
     modifiers = [word.decode() for word in words if word in _MODIFIERS]

@@ -1,5 +1,6 @@
 """Commands for hash fields that expire, which Redis 7.4 and Valkey 9 have added independently.
 
-`expiry` and `values` declare the commands and run them as Redis does. In Valkey, they have other errors and
-events, and replicas get other commands, so `valkey` replaces the handlers. Both use `changes`.
+The modules `expiry` and `values` declare the commands and implement Redis's behaviour. Valkey differs in
+errors, events and propagation, so the module `valkey` replaces the handlers. The module `changes` has the
+code that both implementations share.
 """

@@ -87,7 +87,8 @@ def get_and_set_times(
     """Set the fields' expiry time, or remove it if `when_ms` is None. Returns values and result codes."""
     found = list(map(value.fields.get, fields))
     replies = remove_times(value, fields) if when_ms is None else set_times(call, key, value, fields, when_ms)
-    # Return nil for a repeated field that its first occurrence deleted with an expiry time in the past.
+    # If a field is named twice and the time is in the past, its first occurrence deletes it. Return nil for
+    # the second.
     return [None if reply == NO_FIELD else data for data, reply in zip(found, replies, strict=True)], replies
 
 

@@ -47,7 +47,7 @@ UNITS: Final = (
     (EXAT, "unix-time-seconds", "HEXPIREAT", "HEXPIRETIME"),
     (PXAT, "unix-time-milliseconds", "HPEXPIREAT", "HPEXPIRETIME"),
 )
-"""For each way to give a time: its flag, its name in the syntax, and the commands that set and show it."""
+"""For each form of expiry time: (flag, argument name, command that sets it, command that returns it)."""
 
 
 def hexpire(

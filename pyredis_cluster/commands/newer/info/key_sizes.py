@@ -1,4 +1,4 @@
-"""The section Keysizes of INFO: for each database and type, how many values have which length.
+"""The section Keysizes of INFO: a histogram of value sizes for each database and type.
 
 Redis updates these histograms with each write. Here they are computed when they are shown, so that writes
 cost nothing more. `INFO keysizes` looks at all keys. Any other INFO, which monitoring tools send often,
@@ -27,7 +27,7 @@ _CONTAINERS = {b"list": "lists", b"set": "sets", b"zset": "zsets", b"hash": "has
 _LENGTHS = {b"string": "strings_sizes"} | {kind: f"{name}_items" for kind, name in _CONTAINERS.items()}
 _BYTES = {kind: f"{name}_sizes" for kind, name in _CONTAINERS.items()}
 _BINS = ("0", *(f"{1 << power}{unit}" for unit in ("", "K", "M", "G", "T") for power in range(10)))
-"""The name of the bin for each bit length of a size."""
+"""The labels of the histogram bins, indexed by `size.bit_length()`."""
 
 
 def _key_sizes(server: ServerState, *, is_exact: bool = False) -> Fields:

@@ -83,7 +83,8 @@ def _task_id(words: list[bytes]) -> str | None:
 def syncslots(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER SYNCSLOTS subcommand [argument ...]
 
-    Only for other nodes; `cluster.migration.redis` has the subcommands. Any other client is disconnected.
+    An internal command that nodes send each other during a slot migration. Any other client that sends it is
+    disconnected. The subcommands are implemented in `cluster.migration.redis`.
     """
     migrations, session = migrations_of(call), call.session
     if not session.is_internal and not session.obeys:
@@ -106,7 +107,8 @@ def syncslots(call: Call, argv: list[bytes]) -> Reply:
 def trimslots(call: Call, argv: list[bytes]) -> Reply:
     """TRIMSLOTS RANGES numranges startslot endslot [startslot endslot ...]
 
-    `OK`, or an error if this node owns one of the slots. An import of one of them is cancelled.
+    `OK`: the keys in the slots are deleted, and any running import of these slots is cancelled. Raises an
+    error if this node owns one of the slots.
     """
     migrations = migrations_of(call)
     if argv[1].upper() != b"RANGES":

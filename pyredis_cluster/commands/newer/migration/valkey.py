@@ -75,7 +75,8 @@ def getslotmigrations(call: Call, argv: list[bytes]) -> Reply:
 def cancelslotmigrations(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER CANCELSLOTMIGRATIONS
 
-    `OK`, or an error if no export is running. An export goes on if its target may already own the slots.
+    `OK`: this node's outgoing slot migrations are cancelled, except any whose target may already own the
+    slots. Raises an error if no outgoing migration is running.
     """
     if not migrations_of(call).cancel():
         raise CommandError("ERR No migrations ongoing")

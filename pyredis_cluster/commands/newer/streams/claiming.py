@@ -24,7 +24,7 @@ from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
 from pyredis_cluster.protocol.reply import NO_REPLY, Reply
 
 _LEAST_WAIT_MS: Final = 100
-"""While nothing is pending, a blocked client looks for idle entries at most this often."""
+"""The minimum interval at which a blocked XREADGROUP CLAIM is retried while no entry is pending."""
 
 
 def read_and_claim(call: Call, argv: list[bytes], rules: ReadRules, options: ReadOptions) -> Reply:
@@ -39,8 +39,8 @@ def read_and_claim(call: Call, argv: list[bytes], rules: ReadRules, options: Rea
 def _delays_ms(call: Call, options: ReadOptions) -> Iterator[int]:
     """Yield the delays in milliseconds after which a blocked XREADGROUP CLAIM may find an entry to claim.
 
-    There is one for each pending entry that has not been idle long enough yet, and one for entries that may
-    be delivered from now on.
+    For each pending entry that has not been idle long enough, the delay is the time that remains. One more
+    delay covers entries that only become pending while the client is blocked.
     """
     assert options.min_idle_ms is not None
     yield max(options.min_idle_ms, _LEAST_WAIT_MS)

@@ -19,7 +19,7 @@ streams = Additions("stream")
 
 
 def _has_gap_from(stream: Stream, start: StreamId) -> bool:
-    """Whether the stream has entries, and one with the id `start` or a higher one was deleted."""
+    """Whether the stream is not empty and an entry with an id of at least `start` has been deleted."""
     return bool(stream.length) and stream.max_deleted_id != MIN_ID and start <= stream.max_deleted_id
 
 

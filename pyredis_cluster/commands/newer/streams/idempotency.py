@@ -96,7 +96,8 @@ def _producers(stream: object) -> Producers:
 def xadd_once(call: Call, argv: list[bytes]) -> Reply:
     """XADD key [IDMPAUTO pid | IDMP pid iid] ...
 
-    If the producer has sent this message recently, nothing is added, and the reply is the id of its entry.
+    The id of the new entry. If the producer `pid` has recently sent the same message (the same `iid`, or with
+    IDMPAUTO the same content), nothing is added, and the reply is the id of the earlier entry.
     """
     if argv[2] == b"*":
         return xadd(call, argv)
@@ -145,7 +146,8 @@ def _existing(call: Call, key: bytes) -> Stream:
 def xcfgset(call: Call, argv: list[bytes]) -> Reply:
     """XCFGSET key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]
 
-    `OK`. If a setting changes, the stream forgets all messages. Raises an error if there is no stream.
+    `OK`. Sets how long and how many message ids the stream remembers to detect duplicates in XADD. If a
+    setting changes, all remembered ids are dropped; the entries stay. Raises an error if there is no stream.
     """
     producers = _producers(_existing(call, argv[1]))
     given = _parse_settings(argv)
@@ -189,7 +191,9 @@ def _parse_settings(argv: list[bytes]) -> dict[bytes, int]:
 def xidmprecord(call: Call, argv: list[bytes]) -> Reply:
     """XIDMPRECORD key pid iid stream-id
 
-    `OK`. Raises errors if the entry does not exist, or if the message belongs to another entry.
+    `OK`. Records that message `iid` of producer `pid` is the entry `stream-id`, so that XADD detects
+    duplicates of it. Raises errors if the entry does not exist, or if the message is recorded for another
+    entry.
     """
     _, key, producer, message, text = argv
     entry_id = parse_id(text)

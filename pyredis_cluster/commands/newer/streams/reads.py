@@ -65,7 +65,7 @@ def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
         return xreadgroup(call, argv, rules)
     except CommandError as error:
         if error is INVALID_ID:
-            # Find the invalid id, because `+` has an error message of its own.
+            # Find the first invalid id. If it is `+`, raise the special error for `+` instead.
             for text in options.ids:
                 if text == b"+":
                     raise _LAST_IN_GROUP from None

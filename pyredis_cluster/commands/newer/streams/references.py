@@ -15,9 +15,9 @@ class Policy(Enum):
     """The option KEEPREF, DELREF or ACKED. Each value is the option's name in lower case."""
 
     KEEPREF = b"keepref"
-    """The entry stays pending."""
+    """A removed entry stays in the pending lists of the consumer groups."""
     DELREF = b"delref"
-    """The entry is no longer pending in any group."""
+    """A removed entry is also dropped from the pending lists of all consumer groups."""
     ACKED = b"acked"
     """The entry is only removed if all groups have read and acknowledged it."""
 

@@ -30,7 +30,8 @@ _HISTORY = "Added the `KEEPREF`, `DELREF` and `ACKED` options."
 class PolicyOptions(TrimOptions):
     """The trimming options of XADD and XTRIM, including KEEPREF, DELREF and ACKED.
 
-    With DELREF or ACKED, entries are removed one by one even with `~`, which then only caps their number.
+    With DELREF or ACKED, entries are removed one by one even with `~`. The only effect of `~` is then to
+    limit how many entries are removed.
     """
 
     _policy: Policy | None = None

@@ -14,7 +14,7 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer, integer_between, integer_or_none
 
 MakeFilter = Callable[[Call, bytes, bytes], ClientFilter]
-"""Makes a filter from its name in upper case and its value, as if the name had no `NOT-`."""
+"""Makes a client filter from its upper-case name and its value. The caller negates `NOT-` filters."""
 
 _NOT = b"NOT-"
 _ID_NOT_POSITIVE = CommandError("ERR client-id should be greater than 0")

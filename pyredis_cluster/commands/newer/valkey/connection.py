@@ -28,8 +28,8 @@ _NOT_IMPORTING = CommandError("ERR Server is not in import mode")
 def client_capa(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT CAPA capability [capability ...]
 
-    `OK`. After `redirect`, a replica outside a cluster sends this client to its primary with the error
-    REDIRECT. Other capabilities are ignored.
+    `OK`. If the client declares the capability `redirect`, a replica outside a cluster refers it to the
+    primary with the error REDIRECT. Other capabilities are ignored.
     """
     if b"redirect" in map(bytes.lower, argv[2:]):
         call.session.follows_redirects = True
@@ -60,7 +60,8 @@ connection.since("valkey-8.0.0", "READWRITE")(readwrite_anywhere)
 def client_import_source(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT IMPORT-SOURCE <ON | OFF>
 
-    `OK`. Unless `import-mode` is set, only OFF is accepted. Otherwise an unknown word raises SYNTAX_ERROR.
+    `OK`. With ON, this client sees expired keys. If `import-mode` is off, any word but OFF raises an error;
+    if it is on, an unknown word raises SYNTAX_ERROR.
     """
     mode = argv[2].upper()
     if mode != b"OFF" and not call.server.config.flag("import-mode"):

@@ -26,7 +26,8 @@ _NOT_SAVING = CommandError("ERR Background saving is currently not in progress o
 def bgsave_or_cancel(call: Call, argv: list[bytes]) -> Reply:
     """BGSAVE [SCHEDULE | CANCEL]
 
-    For CANCEL, a status that says whether the save was running or scheduled. Raises an error if neither.
+    CANCEL aborts a running or scheduled save, and replies with a status that says which of the two it was. It
+    raises an error if there is no such save. Other requests run as in Redis.
     """
     if len(argv) != 2 or argv[1].upper() != b"CANCEL":
         return bgsave(call, argv)

@@ -116,8 +116,9 @@ def vgetattr(call: Call, argv: list[bytes]) -> Reply:
 def vemb(call: Call, argv: list[bytes]) -> Reply:
     """VEMB key element [RAW]
 
-    The components; null if there is no such element. With RAW: the quantization, the stored bytes, the length
-    of the original vector, and for Q8 the component that 127 stands for.
+    The element's vector as an array; null if there is no such element. With RAW: the quantization type, the
+    stored bytes, the norm of the original vector, and for Q8 the scale (the value that the byte 127
+    represents).
     """
     if any(option.upper() != b"RAW" for option in argv[3:]):
         raise _BAD_OPTION
@@ -141,8 +142,9 @@ def vemb(call: Call, argv: list[bytes]) -> Reply:
 def vlinks(call: Call, argv: list[bytes]) -> Reply:
     """VLINKS key element [WITHSCORES]
 
-    For each layer of the element, from the highest, the names of its neighbours, or a map from them to their
-    similarity; null if there is no such element. The first call after a change builds the graph.
+    The element's neighbours in each layer of the HNSW graph, highest layer first: an array of names, or with
+    WITHSCORES a map from name to similarity. Null if there is no such element. The first call after a change
+    builds the graph.
     """
     options = [option.upper() for option in argv[3:]]
     if options not in ([], [b"WITHSCORES"]):

@@ -78,7 +78,8 @@ def vadd(call: Call, argv: list[bytes]) -> Reply:
         call.db.add(key, value)
     is_new = value.put(addition.name, value.quantization.encode(_fitted(addition, value)))
     if addition.attributes is not None:
-        if is_new:  # only a new element keeps empty attributes
+        # An empty SETATTR is stored for a new element, but removes the attributes of an existing one.
+        if is_new:
             value.attributes[addition.name] = addition.attributes
         else:
             value.set_attributes(addition.name, addition.attributes)
