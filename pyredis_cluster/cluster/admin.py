@@ -57,7 +57,7 @@ def known_node(state: ClusterState, node_id: str) -> KnownNode:
 
 
 def forget(state: ClusterState, node_id: str) -> None:
-    """Remove a node, and keep it out for a minute (CLUSTER FORGET).
+    """Remove a node, and prevent gossip from adding it again for a minute (CLUSTER FORGET).
 
     This node then asks all other nodes in its pings to do the same.
 
@@ -173,7 +173,9 @@ def reset(state: ClusterState, *, hard: bool) -> None:
 
 
 def _checked(state: ClusterState, ranges: Iterable[tuple[int, int]], *, assigned: bool) -> list[int]:
-    """The slots of `ranges` as a list. `assigned` says whether all of them must have an owner, or none.
+    """Validate the slots in `ranges` and return them as a list.
+
+    If `assigned` is true, each slot must have an owner; otherwise each must be unassigned.
 
     Raises CommandError if a slot does not meet this condition, or is given twice.
     """

@@ -19,7 +19,10 @@ from pyredis_cluster.config.announcing import ANY, SAME, AnnounceRule
 
 @dataclass(frozen=True, slots=True)
 class AdvertisedAddresses:
-    """Shows a client the nodes of this host at the address `host`, with `port_shift` added to their ports.
+    """Translates the addresses and ports of nodes for the replies to one client.
+
+    Nodes on the same host as this node are shown at the address `host`, with `port_shift` added to their
+    ports.
 
     If `host` is empty, all nodes are shown at the addresses that they announce. Valkey nodes can announce
     separate IPv4 and IPv6 addresses for clients. `family` selects one of the two; with None, the client gets
@@ -53,7 +56,7 @@ class AdvertisedAddresses:
 
 
 AS_ANNOUNCED: Final = AdvertisedAddresses()
-"""Shows every node as it announces itself."""
+"""No translation: clients are shown the address and ports that each node announces."""
 
 
 def advertised_addresses_via(rules: Iterable[AnnounceRule], via: str) -> AdvertisedAddresses:

@@ -1,6 +1,7 @@
 """Slot bitmaps as the bus carries them: 2048 bytes, slot n is bit `n & 7` of byte `n >> 3`.
 
-Bitmaps are compared as integers, so that the time depends on how many slots differ, not on all slots.
+Bitmaps are compared as integers, so that the cost depends on the number of slots that differ, not on the
+total number of slots.
 """
 
 from __future__ import annotations
@@ -10,7 +11,10 @@ from collections.abc import Iterable, Iterator
 from pyredis_cluster.cluster.wire import SLOT_BITMAP_BYTES
 
 _MANY_RUNS = 24
-"""After this many ranges, searching the binary digits as text is faster than integer arithmetic."""
+"""After finding this many ranges of set bits, `runs` switches from integer arithmetic to text search.
+
+For many ranges, searching a string of binary digits is faster.
+"""
 
 
 def to_int(bitmap: bytes | bytearray) -> int:

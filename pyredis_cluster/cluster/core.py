@@ -29,20 +29,21 @@ from pyredis_cluster.protocol.errors import CommandError
 
 _MIN_SAVE_INTERVAL_MS: Final = 100
 _SAVE_INTERVAL_MS_PER_NODE: Final = 20
-"""nodes.conf is not saved at once for changes that other nodes report, because a large cluster changes all
-the time. Two such saves are at least 100 ms apart, or 20 ms for each known node if that is longer.
+"""The minimum interval between saves of nodes.conf, per known node; the total is at least 100 ms.
+
+It applies only to changes that other nodes report, which arrive all the time in a large cluster.
 """
 
 
 class ClusterCore:
     """The state machine of one cluster node.
 
-    `now_ms` reads the clock, which must stand still during a call. `settings` stays shared with the server:
-    after a change call `settings_changed`. `config` is the content of nodes.conf, "" for a new node.
-    `keys_in_slot(slot)` counts this node's keys. `repl_offset` returns the offset up to which a primary has
-    written the replication stream, or a replica has applied it; 0 for a replica without a copy of the data.
-    `repl_silence_ms` returns for how long a replica has heard nothing from its primary, None while it has no
-    complete data set. Raises NodesConfError if `config` is corrupted.
+    `now_ms` returns the current time, which must not change while a method runs. `settings` is shared with
+    the server, which must call `settings_changed` after changing it. `config` is the content of nodes.conf,
+    "" for a new node. `keys_in_slot(slot)` counts this node's keys. `repl_offset` returns the offset up to
+    which a primary has written the replication stream, or a replica has applied it; 0 for a replica without a
+    copy of the data. `repl_silence_ms` returns for how long a replica has heard nothing from its primary,
+    None while it has no complete data set. Raises NodesConfError if `config` is corrupted.
     """
 
     def __init__(
@@ -64,7 +65,7 @@ class ClusterCore:
 
             state.newer = NewerRules(state)
         self.shown = state
-        """The nodes and slots that clients are shown: `state`, or wrong ones set by a test with FAULT."""
+        """The cluster state used for replies: `state`, or a false topology injected with FAULT."""
         # One byte per slot: 1 if this node serves the slot without checking for a MOVED or ASK redirection.
         # The server keeps a reference to this object, so it is changed in place and never replaced.
         self.served = state.served
@@ -116,7 +117,7 @@ class ClusterCore:
                 node.ping_sent_ms = self.state.now_ms
 
     def wake(self) -> None:
-        """After a long pause, ask the other nodes for their slots, since this node may have lost its own."""
+        """Ping all nodes if this process was suspended for long, to learn whether it still owns its slots."""
         resume_check.wake(self.state)
 
     def is_up_to_date(self) -> bool:
@@ -258,7 +259,7 @@ class ClusterCore:
         return describe.describe_config(self.state).whole
 
     # Methods that return replies to clients. They read `shown` instead of `state`, because tests can replace
-    # `shown` by a wrong picture of the cluster.
+    # `shown` with a false topology.
 
     def nodes_text(self, *, tls: bool = False, advertised: AdvertisedAddresses = AS_ANNOUNCED) -> str:
         """The reply of CLUSTER NODES."""

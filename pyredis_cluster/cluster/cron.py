@@ -96,7 +96,10 @@ def _ping_random_node(state: ClusterState) -> None:
 
 
 def _watch(state: ClusterState, node: KnownNode) -> bool:
-    """Reconnect to a node, ping it, or mark it as suspected (PFAIL). Returns True if it was marked now."""
+    """Check that `node` responds: drop a silent link, send a PING if one is due, set PFAIL after the timeout.
+
+    Returns True if this call has set PFAIL.
+    """
     now_ms = state.now_ms
     timeout_ms = state.settings.node_timeout_ms
     ping_delay_ms = now_ms - node.ping_sent_ms
@@ -122,7 +125,7 @@ def _watch(state: ClusterState, node: KnownNode) -> bool:
     if not become_suspected(node):
         return False
     if state.size == 1 and state.myself.is_primary:
-        # Usually, a failure report of another primary makes this node count the votes. If only one primary
-        # has slots, no such report comes, so count them here.
+        # The quorum for FAIL is normally checked when a failure report of another primary arrives. If only
+        # one primary has slots, no such report arrives, so check the quorum here.
         agree_on_failure(state, node)
     return True

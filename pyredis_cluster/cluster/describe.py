@@ -26,8 +26,8 @@ def describe_nodes(
 class ConfigText(NamedTuple):
     """The content of nodes.conf.
 
-    `lasting` lacks the fields that change all the time and that loading ignores: link states, ping and pong
-    times. Comparing it shows whether saving the file again is worthwhile.
+    `whole` is the complete text. `lasting` omits the fields that change all the time and that loading
+    ignores: link states, ping and pong times. The file needs to be saved again only if `lasting` has changed.
     """
 
     whole: str

@@ -1,9 +1,10 @@
 """How a replica replaces its primary: it waits for its turn, requests votes and takes over the slots.
 
-Its turn comes 500 to 1000 ms after the nodes have agreed on the failure, so that the agreement can spread,
-plus one second for each replica of the same primary with more data. The election fails unless the majority of
-the primaries has voted within two node timeouts (at least two seconds). It can be repeated after twice that
-time. Each primary votes once per epoch, so at most one replica wins an epoch.
+The replica requests votes 500 to 1000 ms after the primary was marked as FAIL, so that all nodes can learn of
+the failure first. It waits one more second for each replica of the same primary with more data. The election
+fails unless the majority of the primaries has voted within two node timeouts (at least two seconds). A new
+election can start after twice that timeout. Each primary votes once per epoch, so at most one replica wins an
+epoch.
 """
 
 from __future__ import annotations
@@ -145,9 +146,10 @@ def _rank(state: ClusterState) -> int:
 
 
 def _step_ms(state: ClusterState) -> int:
-    """The base time from which a replica computes how long it waits before it requests votes.
+    """The unit, in milliseconds, of the delay before a replica requests votes.
 
-    It is 500 ms. Valkey 9.1 uses less if `cluster-node-timeout` is short.
+    The delay is one unit, plus a random part of one, plus more for each replica with more data. The unit is
+    500 ms. Valkey 9.1 uses less if `cluster-node-timeout` is short.
     """
     if not state.settings.scales_election_delay:
         return _STEP_MS

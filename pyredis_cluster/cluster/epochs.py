@@ -20,7 +20,9 @@ def note_epochs(state: ClusterState, sender: KnownNode, current_epoch: int, conf
 
 
 def bump_without_consensus(state: ClusterState) -> bool:
-    """Give this node a new, highest config epoch without an election. Returns False if it has that already.
+    """Give this node a new config epoch, higher than all others, without an election.
+
+    Does nothing and returns False if this node already has the highest epoch.
 
     Source: clusterBumpConfigEpochWithoutConsensus.
     """

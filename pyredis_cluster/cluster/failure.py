@@ -46,8 +46,8 @@ def undo_failure(state: ClusterState, node: KnownNode) -> None:
     """Remove FAIL from a node that answers again.
 
     A replica or a primary without slots loses FAIL at once. A primary with slots loses it only when FAIL is
-    older than two node timeouts, because by then no replica seems to take over its slots. Source:
-    clearNodeFailureIfNeeded.
+    older than two node timeouts, because a replica would have taken over its slots by then if it could.
+    Source: clearNodeFailureIfNeeded.
     """
     settled = state.now_ms - node.fail_ms > state.settings.node_timeout_ms * _UNDO_TIMEOUTS
     if node.is_replica or node.slot_count == 0:

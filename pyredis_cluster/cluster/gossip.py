@@ -66,8 +66,8 @@ def handle_gossip(
 def update_address(state: ClusterState, node: KnownNode, link: Link, header: Header) -> bool:
     """Store the address that `node` announces, or that it connects from, and reconnect if it has changed.
 
-    Messages on the link that this node has opened to `node` are ignored: the address of that link is only the
-    one that this node has already stored.
+    Messages on the link that this node has opened to `node` are ignored: that link was opened to the stored
+    address, so it cannot reveal a new one.
     Source: nodeUpdateAddressIfNeeded.
     """
     ip = header.ip or link.peer_ip
@@ -213,8 +213,9 @@ def _hear(state: ClusterState, sender: KnownNode | None, entry: GossipEntry) -> 
     if bad:
         return
     if node.ping_sent_ms == 0 and count_reports(state, node) == 0:
-        # If the sender has had a newer PONG from `node`, treat it as one to this node, which saves a PING.
-        # Ignore a time in the future, because it would prevent PINGs for too long.
+        # If the sender received a PONG from `node` more recently than this node did, adopt its time. This
+        # postpones this node's next PING to `node`. Ignore a time in the future, because it would prevent
+        # PINGs for too long.
         pong_ms = entry.pong_received_s * 1000
         if node.pong_received_ms < pong_ms <= state.now_ms + _CLOCK_TOLERANCE_MS:
             node.pong_received_ms = pong_ms
@@ -255,13 +256,15 @@ def _handle_extensions(state: ClusterState, sender: KnownNode, extensions: Exten
     unused = dict(extensions.newer) if state.newer is None else ()
     for type_ in (*unused, *extensions.unknown):
         state.out.log("verbose", f"Received unknown extension type {type_}")
-    if sender.node_id not in state.nodes:  # the sender has asked this node to forget it
+    # The sender may have just been removed, if its own id was among the forgotten nodes in its message.
+    if sender.node_id not in state.nodes:
         return
     names = (extensions.hostname, extensions.human_nodename)
     if names != (sender.hostname, sender.human_nodename):
         sender.hostname, sender.human_nodename = names
         state.out.save_config_soon()
-    # Nodes before 7.2 send no shard id. Use the random one that this node has created for their primary.
+    # Nodes before 7.2 send no shard id. For such a sender, use the random shard id that this node has
+    # generated for the sender's primary (or for the sender, if it is a primary).
     shard_id = extensions.shard_id if is_node_id(extensions.shard_id) else sender.slot_owner.shard_id
     update_shard_id(state, sender, shard_id)
 

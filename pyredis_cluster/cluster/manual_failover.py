@@ -1,9 +1,9 @@
-"""Failover on request (CLUSTER FAILOVER), while the primary works.
+"""Manual failover (CLUSTER FAILOVER): a replica replaces its primary although the primary has not failed.
 
 The replica asks its primary to stop writes (MFSTART). The primary pauses them and sends its offset in headers
-with the flag PAUSED. Once the replica has applied the stream up to that offset, it starts an election, which
-voters grant although the primary is up. If this takes too long, the primary resumes writes. FORCE skips the
-pause, TAKEOVER also the election.
+with the flag PAUSED. Once the replica has applied the stream up to that offset, it starts an election, in
+which the other primaries vote for it although its primary is up. If this takes too long, the primary resumes
+writes. FORCE skips the pause, TAKEOVER also the election.
 Source: the manual failover part of cluster.c.
 """
 

@@ -76,7 +76,8 @@ class Extensions(NamedTuple):
     """The extensions of a PING, PONG or MEET.
 
     The field of a missing extension is "" or (). `unknown` lists the types of extensions that were skipped.
-    `newer` has those of versions after 7.2, whose meaning depends on the sender.
+    `newer` holds the undecoded extensions that were added after 7.2; their meaning depends on whether the
+    sender is Redis or Valkey.
     """
 
     hostname: str = ""

@@ -33,8 +33,8 @@ def is_node_id(text: str) -> bool:
 class Link:
     """One connection of the cluster bus; the server knows it by `link_id`.
 
-    A link that this node opened belongs to a node from the start. An inbound link belongs to none until a
-    known node has sent a message on it.
+    `node` is the peer. For an outgoing link it is set from the start. For an inbound link it is None until a
+    known node has sent a message on the link.
     """
 
     link_id: int
@@ -80,9 +80,11 @@ class KnownNode:
     # 0 if it is not orphaned.
     orphaned_ms: int = 0
     repl_offset: int = 0
-    described_slots: bytes = b""  # the slots that `slots_text` describes, see `describe`
+    # The value of `slots` when the module `describe` last computed the cached `slots_text`.
+    described_slots: bytes = b""
     slots_text: str = ""
-    cached_slots: bytes = bytes(wire.SLOT_BITMAP_BYTES)  # the slots that `cached_bits` represents
+    # The value of `slots` when `slot_bits` last computed `cached_bits`.
+    cached_slots: bytes = bytes(wire.SLOT_BITMAP_BYTES)
     cached_bits: int = 0
     # The nodes that have reported this one as down, each with the time of its latest report.
     failure_reports: dict[KnownNode, int] = field(default_factory=dict)

@@ -139,8 +139,8 @@ def _settle_loss(
 
 def _grand_primary(state: ClusterState) -> KnownNode | None:
     primary = state.myself.primary
-    # After a TAKEOVER, two nodes may be replicas of each other. Return None then, because only the
-    # administrator can resolve that.
+    # Return the primary of this node's primary. After CLUSTER FAILOVER TAKEOVER, two nodes may be replicas of
+    # each other; return None in that case, because only the administrator can resolve the cycle.
     if primary is None or primary.primary is state.myself:
         return None
     return primary.primary

@@ -35,10 +35,10 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
     if sender is not None:
         sender.data_received_ms = state.now_ms
         if header.sender and not sender.in_handshake and sender is not state.myself:
-            # A replica sends the config epoch of its primary. While this node still takes the sender for a
-            # primary, ignore that epoch. Otherwise this node would tell others, as Redis does, that the
-            # sender owns its former slots with that epoch. PING and PONG need no such check, because they
-            # also correct the sender's role here.
+            # A replica's header has the config epoch of its primary. Ignore that epoch if the sender has
+            # become a replica but is still a primary in this node's table. Otherwise this node would tell
+            # others that the sender owns its former slots with that epoch, as Redis does. PING and PONG need
+            # no such check, because they also update the sender's role in the table.
             is_own = not (sender.is_primary and header.primary) or isinstance(body, Gossip)
             note_epochs(state, sender, header.current_epoch, header.config_epoch if is_own else 0)
             sender.repl_offset = header.offset

@@ -37,7 +37,7 @@ class Redirection(NamedTuple):
 
 
 class Query(NamedTuple):
-    """What a redirection depends on, apart from the slot.
+    """The properties of a command and its client that, besides the slot, decide on a redirection.
 
     `count_missing` returns how many of the command's keys exist here, and how many do not. It is called only
     for slots that are migrating or being imported.
@@ -162,7 +162,9 @@ def _redirect_open_slot(
             return False, None
         if existing:
             return False, _TRY_AGAIN
-        if target is state.myself:  # CLUSTER SETSLOT can mark a slot as migrating to its owner
+        # CLUSTER SETSLOT can mark a slot as migrating to this node itself. Run the command then, instead of
+        # redirecting the client to the same node.
+        if target is state.myself:
             return True, None
         return False, _to(Redirect.ASK, state, slot, target, query.advertised, tls=tls)
     if slot in state.importing_from and query.session_is_asking:

@@ -1,8 +1,8 @@
 """Replica migration: a replica of a primary with several replicas moves to a primary without a replica.
 
-A primary is orphaned while it has no working replica although it had some, or although other primaries had
-replicas when it got its first slot (flag MIGRATE_TO). Of all replicas of the primaries with the most
-replicas, the one with the smallest node id moves. It waits some time first, because the
+A primary is orphaned if it has no working replica and has the flag MIGRATE_TO. It has that flag if it once
+had replicas, or if other primaries had replicas when it got its first slot. The replica that moves is taken
+from the primaries with the most replicas; the smallest node id wins. It waits some time first, because the
 orphaned primary's own replicas may return.
 """
 

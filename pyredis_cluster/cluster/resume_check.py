@@ -16,7 +16,7 @@ from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 
 _MAX_WAIT_MS: Final = 500
-"""Limit for the wait, since some nodes may not answer at all while clients are waiting."""
+"""How long clients are kept waiting for the PONGs after a pause, since some nodes may never answer."""
 
 
 def wake(state: ClusterState) -> None:

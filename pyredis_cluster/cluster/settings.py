@@ -75,15 +75,15 @@ class ClusterSettings:
     capabilities: int = 0
     """The `wire.READS_…` flags with which this node announces the message formats that it understands."""
     votes_again: bool = False
-    """Whether a primary may vote twice about the same primary within two node timeouts."""
+    """Whether this node may vote again for a replica of the same primary within two node timeouts."""
     counts_failures: bool = False
-    """Whether CLUSTER INFO counts failing nodes. Reports about a failed node are then ignored."""
+    """Whether CLUSTER INFO counts failing nodes, and failure reports about FAIL nodes are ignored."""
     counts_bytes: bool = False
     shows_shard_id: bool = False
     finds_shard_slots: bool = False
-    """Whether CLUSTER SHARDS shows the slots of any member, not only those of the first one."""
+    """Whether CLUSTER SHARDS takes a shard's slots from the node with the most, not from its first node."""
     refuses_own_marks: bool = False
-    """Whether SETSLOT refuses this node itself as the other end of a migration."""
+    """Whether CLUSTER SETSLOT MIGRATING and IMPORTING reject this node's own id."""
     scales_election_delay: bool = False
     """Whether the delay before an election shrinks with the node timeout."""
 

@@ -50,7 +50,8 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
     """
     me = state.myself
     owner = checked_owner(state, slot, node_id)
-    # In Valkey, replicas also run CLUSTER SETSLOT. A replica checks whether its primary owned the slot.
+    # In Valkey, replicas also run CLUSTER SETSLOT. So compare the slot's owner with the primary of this
+    # shard, which is not necessarily this node.
     primary = me.slot_owner
     was_ours = state.slots[slot] is primary
     is_news = state.slots[slot] is not owner or slot in state.migrating_to or slot in state.importing_from
@@ -72,11 +73,12 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
         broadcast_pong(state)
     elif owner is primary:
         state.open_slot(slot, state.importing_from, None)
-    if is_news:  # false if a PING of the new owner has already changed the table
+    # Nothing has changed if a PING of the new owner has already updated the slot table.
+    if is_news:
         _changed(state)
         if owner is me:
-            # If this node forgot the slot in a crash, nobody would own it, because the others already accept
-            # this node as the owner.
+            # Save nodes.conf with fsync. The other nodes already accept this node as the owner, so if it
+            # forgot the slot in a crash, no node would serve the slot.
             state.out.save_config(fsync=True)
 
 

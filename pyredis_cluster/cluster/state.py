@@ -72,7 +72,8 @@ class ClusterState:
         # They stay assigned to the old owner, which redirects clients to the new one. But this node no longer
         # tells other nodes who owns them.
         self.not_claimed: set[int] = set()
-        # Id of the target of an atomic slot migration → the slots (as bits) that it may now take over.
+        # For atomic slot migrations: maps a target node's id to the slots (as bits) that this node has
+        # allowed it to take over.
         self.granted: dict[str, int] = {}
         self.served = ServedSlots()
 
@@ -87,7 +88,8 @@ class ClusterState:
 
         self.links: dict[int, Link] = {}
         self._last_link_id = 0
-        self.awaited_pongs: dict[int, int] = {}  # after a long pause: link id → PONGs still to come
+        # Maps a link id to the number of PONGs still awaited after a long pause (see `resume_check`).
+        self.awaited_pongs: dict[int, int] = {}
         self.awaited_pongs_until_ms = 0
         self.sent: list[int] = [0] * len(MessageType)
         self.received: list[int] = [0] * len(MessageType)
@@ -97,7 +99,8 @@ class ClusterState:
         self.next_random_ping_ms = now_ms()
         self.ticked_ms = now_ms()
         self.synced_ms = 0  # when nodes.conf was last saved with fsync
-        self.synced_config = ""  # `ConfigText.lasting` of the nodes.conf last saved with fsync
+        # The text of nodes.conf at the last save with fsync, without link states and ping and pong times.
+        self.synced_config = ""
 
     @property
     def now_ms(self) -> int:
@@ -227,7 +230,10 @@ class ClusterState:
             self.refresh_all_served()
 
     def _welcome_replicas(self, node: KnownNode) -> None:
-        """Let replicas migrate to `node`, which gets its first slot, if other primaries have replicas."""
+        """Make `node` a possible target of replica migration (MIGRATE_TO) if any primary has replicas.
+
+        Called when `node` gets its first slot.
+        """
         if any(other.replicas for other in self.nodes.values() if other.is_primary):
             node.flags |= wire.MIGRATE_TO
 

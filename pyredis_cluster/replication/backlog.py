@@ -3,8 +3,8 @@
 Bytes of the stream are numbered from 1, as in PSYNC: a replica that has `n` bytes asks for number `n + 1`.
 The backlog holds the bytes from `first_offset` to `end_offset`.
 
-All replicas read the same chunks, so a slow replica costs no copy of the data that it still needs. What the
-slowest replica still needs is kept even beyond the configured size (`keep_from`).
+All replicas read the same chunks, so no data is copied for a slow replica. The bytes that the slowest replica
+still needs are kept even beyond the configured size (`keep_from`).
 
 Source: the replication buffer of Redis 7.2 (`feedReplicationBuffer`, `incrementalTrimReplicationBacklog`).
 """
@@ -15,7 +15,7 @@ from bisect import bisect_right
 from typing import Final
 
 _CHUNK_BYTES: Final = 16384
-"""Smaller pieces are joined into chunks of this size, because each bytes object takes 33 bytes more."""
+"""Small writes are joined into chunks of this size, because each bytes object has 33 bytes of overhead."""
 
 _CHUNKS: Final = 16
 """A full backlog has at least this number of chunks."""

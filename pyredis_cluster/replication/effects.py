@@ -76,7 +76,7 @@ class Discard:
 
 @record()
 class Begin:
-    """A request to apply the replication stream, which begins with `data`, since the link is up now.
+    """The link to the primary is up: a request to start applying the replication stream, `data` first.
 
     `is_full` is true after a full sync, which has replaced the data. After a partial sync, `replid` is the
     new id of the replication history, "" if the id is unchanged.
@@ -89,7 +89,7 @@ class Begin:
 
 @record()
 class End:
-    """A request to drop an incomplete command at the end of the replication stream, which has ended."""
+    """The replication stream has ended: a request to discard any partly received command."""
 
 
 @record()

@@ -7,11 +7,11 @@ The states of a replica at its primary:
                                                  └────> SEND_BULK ────> ONLINE      (from a file)
 
 `WAIT_BGSAVE_START` lasts until a snapshot begins. From that moment on the replica needs the stream, so it is
-told the current offset. Changes during the transfer stay in the backlog, from which every replica is sent
-what it lacks.
+told the current offset. Changes during the transfer stay in the backlog, from which every replica is sent the
+bytes that it has not received yet.
 
-After a diskless transfer the replica is online, but gets no stream until its first acknowledgement. Only that
-shows that it has seen the mark at the end of the data.
+After a diskless transfer the replica is online, but gets no stream until its first acknowledgement. Only the
+acknowledgement proves that the replica has seen the EOF mark that ends the data set.
 
 Source: replication.c of Redis 7.2.
 """
@@ -237,7 +237,7 @@ def good_replicas(replicas: Iterable[Replica], max_lag_s: int, now_ms: int) -> i
 
 @record(frozen=True)
 class SyncSettings:
-    """The values of `repl-diskless-sync` and of the directives whose names begin with it."""
+    """The directives `repl-diskless-sync`, `repl-diskless-sync-delay`, `repl-diskless-sync-max-replicas`."""
 
     diskless: bool
     delay_s: int

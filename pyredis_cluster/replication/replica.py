@@ -60,7 +60,7 @@ class LinkState(Enum):
 
 @record()
 class Position:
-    """Where the data ends in the history `replid`: after byte `offset`, with `database` selected."""
+    """The point from which a partial sync can resume: replication id, offset and selected database."""
 
     replid: str
     offset: int
@@ -111,7 +111,7 @@ class ReplicaSide:
         self.is_loading = False
         """Whether the data set is complete and is being loaded."""
         self._is_held = False
-        """Whether the server reads nothing from the primary now, as loading is slower than the transfer."""
+        """Whether the server has paused reading from the primary, as loading lags behind the transfer."""
         self.down_since_s = 0
         """When the link went down; 0 if it was never up."""
         self.history = LinkHistory()
@@ -287,9 +287,9 @@ class ReplicaSide:
     # Methods that the server calls when it has loaded the data set, or failed to
 
     def hold(self, on: bool, now_s: int) -> None:
-        """Suspend the timeout while the server reads nothing from the primary, as it must load data first.
+        """Suspend (`on` is True) or restart (`on` is False) the timeout of the link to the primary.
 
-        If `on` is False, the server reads again, and the timeout starts anew.
+        The server suspends the timeout while it pauses reading in order to load the data already received.
         """
         self._is_held = on
         self.last_io_s = now_s

@@ -3,10 +3,10 @@
 A replica counts the bytes that it has applied, and passes the same bytes on to its own replicas. So it needs
 to know where requests end in the stream, which the request parser does not tell.
 
-1. The last request that a chunk seems to contain is checked by its headers. If it ends with the chunk, the
-   whole chunk is parsed at once.
-2. Otherwise the chunk is cut before that request. If parsing the first part leaves no rest, the cut was
-   right.
+1. The apparent start of the last request in a received chunk is located, and its RESP length headers are
+   read. If that request ends exactly at the end of the chunk, the whole chunk is parsed at once.
+2. Otherwise the chunk is split before that request. If the first part parses without leftover bytes, the
+   split was at a request boundary.
 3. If neither works (a value longer than a chunk, or one that contains something like a request), the headers
    are read one by one, each byte only once.
 """
@@ -62,7 +62,7 @@ class StreamParser:
         self._parser = _Parser()
         self._held = bytearray()
         self._position = 0
-        """The position in `_held` up to which the headers were read, while they are read one by one."""
+        """How far the RESP length headers in the buffer `_held` were scanned for the end of a request."""
         self._missing = 0
         self._needed = 0
         """The length that `_held` must reach before parsing can go on."""

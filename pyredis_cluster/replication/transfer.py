@@ -37,7 +37,7 @@ class Transfer:
         """Bytes received after the end of the data set: the start of the replication stream."""
         self._mark = b""
         self._held = b""
-        """The start of an incomplete first line; later, the last bytes, if they may belong to the mark."""
+        """Buffered bytes: an incomplete header line or, later, trailing bytes that may be the EOF mark."""
 
     def feed(self, data: bytes) -> bytes:
         """Process received bytes, and return those that belong to the data set. Raises TransferError."""

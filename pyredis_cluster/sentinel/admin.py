@@ -83,7 +83,11 @@ def reset(state: SentinelState, pattern: bytes) -> int:
 
 
 def fail_over(state: SentinelState, name: bytes, *, is_coordinated: bool = False) -> None:
-    """Start a failover (SENTINEL FAILOVER). Only a coordinated one needs votes. Raises CommandError."""
+    """Start a failover (SENTINEL FAILOVER). Raises CommandError.
+
+    Normally no election is held. With `is_coordinated` (Valkey's option COORDINATED), this sentinel must
+    first be elected leader, and the master then hands over its role with the FAILOVER command.
+    """
     master = find_master(state, name)
     if is_coordinated and master.is_handing_over is None:
         raise CommandError("NOGOODPRIMARY Primary does not support FAILOVER command")
@@ -234,7 +238,7 @@ def debug(state: SentinelState, words: Sequence[bytes]) -> Any:
 
 
 def simulate_failure(state: SentinelState, words: Sequence[bytes]) -> Any:
-    """Let the sentinel crash at these steps of a failover (SENTINEL SIMULATE-FAILURE).
+    """Make the sentinel crash at the failover steps named in `words` (SENTINEL SIMULATE-FAILURE).
 
     Returns OK, or the possible steps for HELP. Raises CommandError.
     """

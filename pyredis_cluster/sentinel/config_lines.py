@@ -73,7 +73,7 @@ def _settings_of(periods: Periods, master: Master) -> Iterator[ConfigLine]:
 
 
 def _host(state: SentinelState, address: Address) -> bytes:
-    """The host of `address` as clients and other sentinels get it; its name if the ip is unknown."""
+    """The host to write to sentinel.conf: the announced ip or hostname, or the hostname if it has no ip."""
     return state.announced(address) or address.hostname
 
 

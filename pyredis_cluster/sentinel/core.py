@@ -25,10 +25,10 @@ from pyredis_cluster.system import Random
 class SentinelCore:
     """The state machine of one sentinel.
 
-    `now_ms` reads the clock, which must stand still during a call. `settings` stays shared with the server.
-    `resolve(host, by_name)` returns the numeric form of an address, or of a host name if `by_name` is true;
-    None if there is none. `is_executable(path)` tells whether a script could be run. `local_time(unix_s)`
-    formats a time like ctime, for the log.
+    `now_ms` returns the current time, which must not change while a method runs. `settings` is shared with
+    the server. `resolve(host, by_name)` returns the numeric form of an address, or of a host name if
+    `by_name` is true; None if there is none. `is_executable(path)` tells whether a script could be run.
+    `local_time(unix_s)` formats a time like ctime, for the log.
     """
 
     def __init__(
@@ -105,8 +105,8 @@ class SentinelCore:
     def replied(self, link_id: int, reply: object) -> None:
         """Act on the next reply or published message of a link.
 
-        A reply is bytes (also a status), int, None, an ErrorReply or a list of these; unexpected ones do no
-        harm.
+        `reply` is bytes (for a bulk or status reply), an int, None, an ErrorReply or a list of these. A reply
+        of an unexpected type raises no exception.
         """
         known = self.state.connections.get(link_id)
         if known is not None:

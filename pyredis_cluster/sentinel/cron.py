@@ -1,4 +1,4 @@
-"""The periodic work of a sentinel, and TILT, the state in which it trusts no timeout."""
+"""The periodic work of a sentinel, and TILT mode, in which it only monitors because its clock has jumped."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ def tick_interval_ms(state: SentinelState) -> int:
     """Milliseconds until the next tick: random, from 45 to 76.
 
     Sentinels that start together would otherwise request votes at the same moment again and again, and none
-    would win. Redis takes 52 to 100 ms. A failover needs about eight ticks, and shorter ticks make up
-    for the slower interpreter.
+    would win. Redis takes 52 to 100 ms. A failover needs about eight ticks, and shorter ticks compensate for
+    Python being slower than C.
     """
     return 1000 // (_LEAST_HZ + state.random.randrange(_SPREAD_HZ))
 

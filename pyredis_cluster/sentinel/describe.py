@@ -174,9 +174,9 @@ def master_address(state: SentinelState, name: bytes) -> Any:
 def is_master_down(state: SentinelState, ip: bytes, port: bytes, epoch: bytes, candidate: bytes) -> list[Any]:
     """The reply of SENTINEL IS-MASTER-DOWN-BY-ADDR: [0 or 1, voted leader, epoch of the vote].
 
-    1 means that the master at this address is down in the opinion of this sentinel, which votes for
-    `candidate` unless that is `*` or it has already voted. Raises CommandError if `port` or `epoch` is no
-    integer.
+    1 means that this sentinel considers the master at this address down. Unless `candidate` is `*`, this
+    sentinel also votes for `candidate` if it has not voted in `epoch` yet. Raises CommandError if `port` or
+    `epoch` is not an integer.
     """
     port_number, epoch_number = integer(port), integer(epoch)
     master = _master_at(state, ip, port_number)

@@ -219,7 +219,8 @@ def _known_replica(state: SentinelState, words: _Words) -> None:
 
 def _known_sentinel(state: SentinelState, words: _Words) -> None:
     if len(words) == 3:
-        return  # old form without id: the sentinel is added again when it sends a hello
+        # Ignore the old form of the line, which has no id. That sentinel is added when it sends a hello.
+        return
     name, host, port, run_id = words
     tables.add_sentinel(state, _master(state, name), run_id, host, atoi(port))
 

@@ -21,7 +21,7 @@ from pyredis_cluster.sentinel.instance import (
 from pyredis_cluster.sentinel.state import SentinelState
 
 _OPINIONS_KEPT: Final = 5
-"""The opinion of another sentinel expires after this many periods of `ask_others` without a new reply."""
+"""Another sentinel's reply to IS-MASTER-DOWN-BY-ADDR expires after this many query intervals."""
 _SILENT_PUBLISH_PERIODS: Final = 3
 
 
@@ -52,7 +52,8 @@ def _seems_down(state: SentinelState, instance: Instance) -> bool:
         return True
     if not isinstance(instance, Master):
         return False
-    # A master that somebody has made a replica counts as down, unless a newer configuration arrives soon.
+    # A master whose INFO reports the role `slave` counts as down, but only after a delay in which another
+    # sentinel can announce the new master.
     patience_ms = instance.down_after_ms + 2 * state.periods.info_period_ms
     if instance.role_reported == "slave" and now_ms - instance.role_reported_ms > patience_ms:
         return True

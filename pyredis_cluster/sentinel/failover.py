@@ -115,8 +115,8 @@ def select_replica(state: SentinelState, master: Master) -> Replica | None:
 def _is_fit(state: SentinelState, replica: Replica) -> bool:
     now_ms, periods, master = state.now_ms, state.periods, replica.master
     max_cut_off_ms = 10 * master.down_after_ms
-    # A replica whose last INFO is too old does not answer, so it is unfit. While the master is down, replicas
-    # are asked for INFO every second, so this limit is lower then.
+    # Do not promote a replica whose last INFO reply is too old, because it is not responding. The maximum age
+    # is lower while the master is down, because replicas are then asked for INFO every second.
     max_info_age_ms = 3 * periods.info_period_ms
     if master.flags & S_DOWN:
         max_cut_off_ms += now_ms - master.s_down_since_ms
@@ -190,7 +190,7 @@ def _hand_over(state: SentinelState, master: Master, replica: Replica) -> bool:
 def _abort_if_late(state: SentinelState, master: Master) -> None:
     """Abort the failover if the selected replica takes too long to become a master.
 
-    `promoted` is called when INFO of the replica shows that it has become one.
+    Success is detected elsewhere: `promoted` is called when the replica's INFO reports the role `master`.
     """
     if state.now_ms - master.failover_state_change_ms > master.failover_timeout_ms:
         _abort(state, master, b"-failover-abort-slave-timeout")

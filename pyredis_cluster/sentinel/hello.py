@@ -41,7 +41,8 @@ def send_hello(state: SentinelState, instance: Instance) -> None:
     connection = instance.link.command
     ip = state.announce_ip
     if ip is None and connection is not None:
-        ip = connection.local_ip  # empty until the connection is open
+        # The local address is empty until the connection is open; no hello is sent until then.
+        ip = connection.local_ip
     if not ip:
         return
     master = instance.master
@@ -153,12 +154,12 @@ def _meet(state: SentinelState, hello: _Hello) -> OtherSentinel | None:
 
 
 def _adopt(state: SentinelState, hello: _Hello, sentinel: OtherSentinel) -> None:
-    """Adopt a newer configuration, which may name another master.
+    """Adopt the newer config epoch in a hello, and switch to the master address in it if that differs.
 
-    Two mistakes of Redis are avoided. Redis adopts a configuration whose master has an invalid address, and
-    then ignores the correct configuration because its epoch is not higher. And if the newer configuration
-    names the old master, Redis still continues its own failover. It then announces another master than all
-    other sentinels, with the same epoch.
+    This avoids two bugs of Redis. First, Redis adopts a configuration whose master has an invalid address,
+    and then ignores the correct configuration because its epoch is not higher. Second, if the newer
+    configuration names the old master, a Redis sentinel continues its own failover. It then disagrees with
+    all other sentinels about the master, although their epochs are equal.
     """
     master = hello.master
     known = (master.address, master.current_address)

@@ -99,8 +99,8 @@ class Connection:
 class Link:
     """The connections to an instance: `command` for requests, `pubsub` to receive hello messages.
 
-    If another sentinel monitors several of the same masters, there is one instance of it for each master, but
-    these instances share one link. `users` is their number.
+    If another sentinel monitors several of the same masters, it is represented by one `OtherSentinel` object
+    per master, and these objects share one link. `users` is the number of objects that share the link.
     """
 
     now_ms: int
@@ -112,7 +112,7 @@ class Link:
     is_disconnected: bool = True
     pending_commands: int = 0
     pubsub_activity_ms: int = 0
-    # When the oldest unanswered PING was sent, 0 if there is none. A new link has its time of creation here,
+    # When the oldest unanswered PING was sent, 0 if there is none. For a new link this is its creation time,
     # so that an instance that is never reached is considered down, too.
     awaited_ping_ms: int = field(init=False)
     last_ping_ms: int = 0
@@ -210,7 +210,8 @@ class Master(DataInstance):
         self.reboot_since_ms = 0
 
         self.config_epoch = 0
-        self.leader: bytes | None = None  # for whom this process voted in `leader_epoch`
+        # The id of the sentinel that this sentinel voted for in `leader_epoch`.
+        self.leader: bytes | None = None
         self.leader_epoch = 0
         self.failover_state = FailoverState.NONE
         self.failover_epoch = 0
@@ -255,5 +256,6 @@ class OtherSentinel(Instance):
         self.run_id = run_id
         self.last_hello_ms = now_ms
         self.last_opinion_ms = now_ms
-        self.leader: bytes | None = None  # for whom the other sentinel voted in `leader_epoch`
+        # The id of the sentinel that the other sentinel voted for in `leader_epoch`.
+        self.leader: bytes | None = None
         self.leader_epoch = 0

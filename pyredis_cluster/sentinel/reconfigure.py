@@ -30,7 +30,7 @@ def send_replicaof(state: SentinelState, instance: DataInstance, address: Addres
 def send_failover(state: SentinelState, master: Master, address: Address, timeout_ms: int) -> bool:
     """Have `master` hand its role over to the replica at `address`. Returns False without a connection.
 
-    Its clients cannot write until `release_clients`, or for `timeout_ms` at most.
+    Writes on the master are paused until `release_clients` is called, or for at most `timeout_ms`.
     """
     timeout = b"%d" % timeout_ms
     failover = (b"FAILOVER", b"TO", state.announced(address), b"%d" % address.port, b"TIMEOUT", timeout)

@@ -14,7 +14,8 @@ _MAX_QUEUE: Final = 256
 _MAX_RUNNING: Final = 16
 _MAX_RUNS: Final = 10
 _TRY_AGAIN: Final = 1  # exit code of a script that wants to run again
-_NO_PROCESS: Final = 99  # reported as the signal if no process could be created
+# The signal number in the event -script-error if no process could be created for a script.
+_NO_PROCESS: Final = 99
 
 
 @dataclass(slots=True, eq=False)

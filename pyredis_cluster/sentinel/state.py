@@ -101,9 +101,11 @@ class SentinelState:
         return ip.encode() if ip is not None else None
 
     def address(self, host: bytes, port: int, *, unresolved: bool = False) -> Address:
-        """The address of `host` and `port`. With `unresolved`, a hostname without an address is accepted.
+        """Resolve `host` and return it with `port` as an `Address`.
 
-        Raises BadInstanceError if it is invalid.
+        With `unresolved`, a hostname that cannot be resolved is accepted.
+
+        Raises BadInstanceError if the host or the port is invalid.
         Source: createSentinelAddr.
         """
         if not 0 <= port <= 65535:
@@ -125,7 +127,7 @@ class SentinelState:
         return address.ip.lower() == ip.lower()
 
     def announced(self, address: Address) -> bytes:
-        """The host for clients and other sentinels: the name with `announce-hostnames`, else the ip."""
+        """The host shown to clients and sentinels: the hostname with `announce-hostnames`, else the ip."""
         return address.hostname if self.announce_hostnames else address.ip
 
     def announced_with_port(self, address: Address) -> bytes:

@@ -11,8 +11,9 @@ from pyredis_cluster.sentinel.instance import Address, FailoverState, Instance, 
 from pyredis_cluster.sentinel.state import BadInstanceError, SentinelState, is_same_address
 
 _MAX_INSTANCES: Final = 1000
-"""Limit for the replicas, and for the sentinels, of one master: false INFO replies or hellos must not use up
-memory and sockets.
+"""The maximum number of replicas, and of other sentinels, per master.
+
+It keeps forged INFO replies or hello messages from exhausting memory and sockets.
 """
 
 

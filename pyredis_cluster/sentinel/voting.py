@@ -45,8 +45,9 @@ def vote(state: SentinelState, master: Master, epoch: int, candidate: bytes) -> 
 def leader(state: SentinelState, master: Master, epoch: int) -> bytes | None:
     """The sentinel that was elected leader in `epoch`, None if there is none yet.
 
-    If this sentinel has not voted, it votes for the one with the most votes. The winner needs more than half
-    of all known sentinels and at least as many as the quorum.
+    If this sentinel has not voted, it votes for the candidate with the most votes, or for itself if there are
+    no votes. The winner needs the votes of more than half of all known sentinels, and at least `quorum`
+    votes.
     Source: sentinelGetLeader.
     """
     votes = Counter(

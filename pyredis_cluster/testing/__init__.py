@@ -36,7 +36,8 @@ _MODULES = {
 if not TYPE_CHECKING:  # Hidden from type checkers: with `__getattr__`, they would accept any name.
 
     def __getattr__(name: str) -> Any:
-        # Imported on first use: pytest loads the plugin in every run, even if no test uses a server.
+        # Import each name's module on first use, because pytest loads the plugin in every run, even if no
+        # test uses a server.
         if name not in _MODULES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from importlib import import_module

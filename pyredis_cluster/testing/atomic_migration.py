@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _LIMIT_S = 600.0
 _NEWS_S = 2.0
-"""How long to wait for nodes to learn of the new owner. Those that are paused or cut off never do."""
+"""How long to wait for all nodes to learn the new owner of the slots; paused or partitioned ones cannot."""
 
 
 def _driver_of(node: ClusterNode) -> MigrationDriver:
@@ -49,7 +49,7 @@ class AtomicMigration(SlotMigration):
     """
 
     _job: Job
-    """The job at the node that has begun the migration."""
+    """The migration's state on the node that started it: the target in Redis, the source in Valkey."""
 
     def __init__(self, slots: Sequence[int], source: ClusterNode, target: ClusterNode) -> None:
         super().__init__(slots[0], source, target)
@@ -103,7 +103,8 @@ class AtomicMigration(SlotMigration):
         job, migrations = self._job, self._starter.migrations
         if not holds() or job.outcome not in (None, Outcome.SUCCESS):
             cause = (migrations.message_of(job) or migrations.state_of(job)) if holds() else "a node is down"
-            self._starter.cancel(job.name)  # or Redis would try again and again
+            # Cancel the failed migration, because a Redis node would otherwise retry it forever.
+            self._starter.cancel(job.name)
             raise CommandError(f"ERR the slot migration has failed: {cause.strip()}")
 
 

@@ -46,11 +46,13 @@ class BlockingNode(RemoteNode):
         self._thread.run(self._node.restart())
 
     def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
-        """Replace this server as a hosted Redis service does: send MIGRATING, MIGRATED and MOVING.
+        """Simulate the replacement of this server by a hosted Redis service, with maintenance notifications.
 
-        Address and data stay. Writes wait for `pause_s` seconds. Then clients have `grace_s` seconds to
-        reconnect. Returns the number of old connections that were still open, and were closed. Raises
-        CommandError without `maint-notifications`, and RuntimeError if the server is down or in a cluster.
+        Clients get the notifications MIGRATING, MIGRATED and MOVING; the server keeps its address and data.
+        Writes are paused for `pause_s` seconds. Then clients have `grace_s` seconds to reconnect, after which
+        their old connections are closed. Returns the number of connections closed in this way. Raises
+        CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
+        in a cluster.
         """
         return self._thread.run(self._node.replace(pause_s=pause_s, grace_s=grace_s))
 
@@ -149,9 +151,10 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
     ) -> BlockingClusterNode:
         """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
 
-        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes wait for
-        `pause_s` seconds. `node` ends when its clients have left, or after `grace_s` seconds. Raises
-        CommandError without `maint-notifications`, RuntimeError if the node is down, and TimeoutError.
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
+        for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
+        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
+        is down, and TimeoutError.
         """
         work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
         return self._handle(self._thread.run(work))

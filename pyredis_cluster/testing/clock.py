@@ -17,7 +17,7 @@ _LAST_S: Final = 15.0
 _BETWEEN_JUMPS_S: Final = 1.0
 _MOST_JUMPS: Final = 10_000
 _EXPIRY_S: Final = 0.001
-"""A key expires in the millisecond after its time."""
+"""Extra time that `advance` adds to a running clock, as a key expires only 1 ms after its expiry time."""
 
 
 class MovableTime(Protocol):
@@ -82,7 +82,7 @@ class Clock:
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
     ) -> None:
-        """Move the servers' time forward. When this returns, all that was due in that time has happened.
+        """Move the servers' time forward. Returns after all timers due in that period have fired.
 
         `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
         the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that

@@ -309,8 +309,8 @@ class Cluster(Hosted[ClusterNode]):
         """Add the password, certificates and refresh interval to the options of a redis-py cluster client.
 
         Options that are given stay as they are. From version 8.2 on, redis-py asks for the owners of slots at
-        most once a second of real time. Tests move the servers' time, so this client asks after every error,
-        as older versions of redis-py do.
+        most once a second of real time. That is too slow for tests that advance the servers' clock, so these
+        options make the client ask after every error, as older versions of redis-py do.
         """
         needed: dict[str, Any] = {}
         if _REFRESH_INTERVAL in inspect.signature(client_type).parameters:
@@ -337,9 +337,10 @@ class Cluster(Hosted[ClusterNode]):
     async def replace_node(self, node: ClusterNode, *, pause_s: float = 0, grace_s: int = 5) -> ClusterNode:
         """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
 
-        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes wait for
-        `pause_s` seconds. `node` ends when its clients have left, or after `grace_s` seconds. Raises
-        CommandError without `maint-notifications`, RuntimeError if the node is down, and TimeoutError.
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
+        for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
+        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
+        is down, and TimeoutError.
         """
         successor, _ = await self._replace(node, Schedule(round(1000 * pause_s), grace_s))
         return successor

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
 _EVENTS_KEPT: Final = 1000
 _MOST_CHARACTERS: Final = 300
 _HANDSHAKE: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
-"""Errors for optional commands that clients send after connecting, to learn whether the server has them."""
+"""Matches the errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS in versions that lack them.
+
+Client libraries try these optional commands whenever they connect.
+"""
 
 
 class Event:

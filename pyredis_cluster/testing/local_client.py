@@ -15,8 +15,7 @@ if TYPE_CHECKING:
 class LocalClient(NoConnection):
     """Runs commands in a server of the same process, which treats it like any other client.
 
-    The client has all permissions, even if the default user has not. It cannot run commands that have to
-    wait.
+    The client has all permissions, even if the default user is restricted. It cannot run commands that block.
     """
 
     def __init__(self, server: Server) -> None:

@@ -85,7 +85,7 @@ class LoopThread:
             self._loop = None
 
     def start(self, servers: Startable) -> None:
-        """Start servers in the loop, which then runs until `stop`. Raises the errors of their start."""
+        """Start `servers` in the loop, and keep the loop running until `stop`. Propagates startup errors."""
         _refuse_in_virtual_time()
         self.hold()
         try:
@@ -186,4 +186,4 @@ def _refuse_in_virtual_time(work: Coroutine[Any, Any, object] | None = None) -> 
 
 
 SHARED: Final = LoopThread()
-"""The event loop of all servers of this process that were started without a running loop."""
+"""The background event loop for all servers of this process that are started from synchronous code."""

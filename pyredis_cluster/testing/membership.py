@@ -1,4 +1,4 @@
-"""Adds, promotes and replaces nodes that run in this process, for tests and for `up`."""
+"""Adds, promotes and replaces nodes that run in this process, for tests and the CLI command `up`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _MemberT = TypeVar("_MemberT", bound=Member)
 
 _ACQUAINTED_S = 30.0
 _STEP_S = 60.0
-"""How long the full sync, or the failover, of a replacement may take."""
+"""The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
 _FAIL_OVER_S = 6.0
 """How long one attempt of a failover may take. After that time the replica gives up."""
 _NO_SLOTS = CommandError("ERR only a primary with slots, or its replica, can be replaced")
@@ -43,7 +43,10 @@ def _driver(node: Member) -> ClusterDriver:
 
 
 def _linked_ids(node: Member) -> set[str]:
-    """The ids of `node` and of the nodes to which it has a bus link. Without a link, its votes are lost."""
+    """The ids of `node` and of the nodes to which it has a cluster bus link.
+
+    In an election, `node` can send its vote only to these nodes.
+    """
     state = _driver(node).core.state
     return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
 
@@ -69,7 +72,10 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
 
 
 async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
-    """Run CLUSTER FAILOVER until a replica is a primary. Raises CommandError, RuntimeError, TimeoutError."""
+    """Run CLUSTER FAILOVER on `replica`, and retry until it has become a primary.
+
+    Raises CommandError, RuntimeError and TimeoutError.
+    """
     attempts = max(1, round(limit_s / _FAIL_OVER_S))
     for left in reversed(range(attempts)):
         _driver(replica).fail_over(force=force, takeover=False)
@@ -145,7 +151,7 @@ async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
 
 
 async def _forget(node_id: str, nodes: Sequence[Member]) -> None:
-    """Remove a node from the views of the running `nodes`, as soon as none sees it as an owner of slots."""
+    """Wait until no running node in `nodes` assigns slots to `node_id`, then make them all forget it."""
 
     def running() -> list[ClusterDriver]:
         return [_driver(node) for node in nodes if node.is_up]
@@ -161,7 +167,10 @@ async def _forget(node_id: str, nodes: Sequence[Member]) -> None:
 
 
 async def _result_of(server: Server, begin: Callable[[Callable[[int], None]], object]) -> int:
-    """Start an operation with a callback, and wait for its result. Raises RuntimeError if the server ends."""
+    """Call `begin(callback)` to start an operation, and return the result that is passed to the callback.
+
+    Raises RuntimeError if the server stops first.
+    """
     results: list[int] = []
     server.state.update_time()
     begin(results.append)

@@ -21,12 +21,13 @@ from pyredis_cluster.testing.simulation.loop import Timer, next_long_timer_s
 _Args = TypeVarTuple("_Args")
 
 _WINDOW_S: Final = 0.01
-"""While time is moved, timers that are due within this time of each other fire together. Messages are
-delivered after them.
+"""While a test advances the clock, timers that are due within this interval fire as one batch.
+
+Network messages are delivered between the batches.
 """
 
 _TURNS_TO_HEAR: Final = 6
-"""How many turns of the event loop a request over a socket and its reply take."""
+"""The number of event loop iterations that one round trip (request and reply) over a socket takes."""
 
 _MOST_CANCELLED: Final = 1000
 
@@ -44,7 +45,7 @@ class MovableLoop:
         self._offset_ns = 0
         self._standing_s: float | None = None
         self._begin_ns = 0
-        """The Unix time at second 0 of the loop, while time stands still."""
+        """The Unix time that corresponds to loop time 0. Used only while the clock is stopped."""
         self._timers: list[Timer] = []
         self._numbers = itertools.count()
         self._cancelled_count = 0

@@ -55,7 +55,7 @@ class Surroundings:
         self.loop = loop
         self.random = random.Random(seed)
         self.servers: list[RunningServer] = []
-        """The servers that were started. Those that have ended may be missing."""
+        """The servers that were started. Stopped servers may have been removed from the list."""
         self.programs: Programs | None = None
         """Runs the scripts of sentinels. If this is None, they run as real processes."""
         self._movable: MovableLoop | None = None
@@ -79,7 +79,7 @@ class Surroundings:
         self.certificates: Certificates | None = None
         """The certificates for TLS on all connections; None if the connections do not use TLS."""
         self.server_group: ServerGroup | None = None
-        """The servers that the command FAULT can reach."""
+        """The group of servers that the command FAULT can kill, pause, start or partition."""
         self.timeline = Timeline(self.loop.time)
 
     @property
@@ -371,11 +371,13 @@ class Node:
         await self.start()
 
     async def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
-        """Replace this server as a hosted Redis service does: send MIGRATING, MIGRATED and MOVING.
+        """Simulate the replacement of this server by a hosted Redis service, with maintenance notifications.
 
-        Address and data stay. Writes wait for `pause_s` seconds. Then clients have `grace_s` seconds to
-        reconnect. Returns the number of old connections that were still open, and were closed. Raises
-        CommandError without `maint-notifications`, and RuntimeError if the server is down or in a cluster.
+        Clients get the notifications MIGRATING, MIGRATED and MOVING; the server keeps its address and data.
+        Writes are paused for `pause_s` seconds. Then clients have `grace_s` seconds to reconnect, after which
+        their old connections are closed. Returns the number of connections closed in this way. Raises
+        CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
+        in a cluster.
         """
         from pyredis_cluster.execution.maintenance.replacement import Schedule
         from pyredis_cluster.testing.membership import replace_standalone

@@ -40,9 +40,9 @@ class Pool:
 
     @contextlib.contextmanager
     def lend(self, kind: Callable[..., _LendableT], options: Mapping[str, Any]) -> Iterator[_LendableT]:
-        """A context with servers of this kind in the state after their start.
+        """A context manager that yields running servers made by `kind(**options)`, either new or reset.
 
-        Raises the errors of `kind(**options)` and of the start.
+        Errors from creating or starting the servers are propagated.
         """
         key = f"{kind!r} {sorted(options.items())!r}"
         servers: Any = self._again(key)

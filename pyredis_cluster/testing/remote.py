@@ -1,7 +1,8 @@
 """Objects with which a test controls servers in another thread.
 
-They have the methods that need not wait. Subclasses add those that wait, such as `start`: in the module
-`blocking` for tests without an event loop, and in `awaitable` for asynchronous tests.
+These base classes have the methods that return at once. Subclasses add the methods that wait, such as
+`start`. The subclasses are in the module `blocking` for synchronous tests, and in `awaitable` for
+asynchronous tests.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ class BlockingClock(RemoteClock):
     def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
     ) -> None:
-        """Move the servers' time forward. When this returns, all that was due in that time has happened.
+        """Move the servers' time forward. Returns after all timers due in that period have fired.
 
         `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
         the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that
@@ -65,7 +65,7 @@ class AwaitableClock(RemoteClock):
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
     ) -> None:
-        """Move the servers' time forward. When this returns, all that was due in that time has happened.
+        """Move the servers' time forward. Returns after all timers due in that period have fired.
 
         `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
         the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that

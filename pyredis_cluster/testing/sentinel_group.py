@@ -133,7 +133,7 @@ class SentinelGroup(Hosted[Node]):
         if "masterauth" in self._directives:
             self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
         self.servers: list[ConfiguredNode] = []
-        """The first primary, then its first replicas. Their roles may have changed, and they may be down."""
+        """The original primary, then its replicas. Their roles may have changed, and they may be down."""
         self.sentinels: list[SentinelNode] = []
         """All sentinels, also those that are down."""
 
@@ -171,7 +171,7 @@ class SentinelGroup(Hosted[Node]):
         ]
 
     async def _begin(self) -> None:
-        """Start all nodes with their first roles, and wait until they are ready."""
+        """Start all nodes with their original roles, and wait until they are ready."""
         for server in self.servers:
             await server.start()
         # Start the sentinels only when the replicas are connected. A sentinel that finds a replica without a

@@ -53,13 +53,15 @@ class Server(Hosted[Node]):
         await self.nodes[0].start()
 
     async def reset(self) -> None:
-        """Return to the state after the start: a primary without data, with its first configuration."""
+        """Return to the state after the start: a primary without data, with its original configuration."""
         node = self.nodes[0]
         if node.is_up:
             node.resume()
             maintenance = node.server.state.maintenance
             if maintenance is not None and maintenance.is_replacing:
-                node.kill()  # the replacement would go on, and close the connections of the next test
+                # Kill the server to abort an unfinished `replace`, which would otherwise close the
+                # connections of the next test.
+                node.kill()
         if node.is_up and not node.is_replica and not self.surroundings.is_time_moved:
             node.clear()
         else:

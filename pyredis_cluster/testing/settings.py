@@ -29,7 +29,7 @@ _ONLY_OF_PROCESSES: Final = {
     "shutdown-on-sigint": "signals go to the test's own process; `stop` has the argument `save`",
     "shutdown-on-sigterm": "signals go to the test's own process; `stop` has the argument `save`",
 }
-"""Directives that a server inside a test cannot follow, and why."""
+"""Directives that need a server process of its own, each with the explanation for the error message."""
 
 
 _PASSWORDS: Final = frozenset(("requirepass", "user"))
@@ -122,7 +122,7 @@ def directive_lines(name: str, value: object) -> Iterator[bytes]:
 
 
 def directive_text(value: object) -> str:
-    """The text of a value in redis.conf: `yes` for True."""
+    """Format a value for redis.conf: True and False become `yes` and `no`, anything else `str(value)`."""
     return ("no", "yes")[value] if isinstance(value, bool) else str(value)
 
 

@@ -32,7 +32,10 @@ class Data:
     functions: tuple[bytes, ...] = ()
     """The code of the function libraries."""
     timed_hashes: Mapping[tuple[int, bytes], TimedHash] = field(default_factory=dict, compare=False)
-    """The hashes with expiring fields, by database and key. Their times count from the moment of the copy."""
+    """The hashes with expiring fields, by database and key.
+
+    The expiry times of the fields are relative to the moment of the snapshot.
+    """
 
     @property
     def key_count(self) -> int:

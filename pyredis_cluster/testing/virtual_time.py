@@ -56,10 +56,10 @@ class VirtualTime:
     def __call__(self, *, seed: int = ..., limit_s: float = ..., unix_time_s: int = ...) -> Decorator: ...
 
     def __call__(self, program: Any = None, **options: Any) -> Any:
-        """Turn a coroutine function into a plain function, which pytest runs without another plugin.
+        """Decorate a coroutine function so that it runs in virtual time when called as a plain function.
 
-        The plain function runs the coroutine with `run`, which has the same options. Raises TypeError for
-        anything but a coroutine function.
+        pytest then needs no asyncio plugin for it. `options` are the keyword arguments of `run`. Raises
+        TypeError for anything but a coroutine function.
         """
         if program is None:
             return functools.partial(self._plain, options)

@@ -1,9 +1,11 @@
 """The source of an atomic slot migration.
 
 1. It sends a snapshot of the slots, then their changes, and serves clients meanwhile.
-2. On REQUEST-PAUSE it pauses writes, as soon as the unsent data is within the limit, and sends PAUSED.
+2. On REQUEST-PAUSE it pauses writes, as soon as at most `Limits.lag_bytes` are still unsent, and sends
+   PAUSED.
 3. On REQUEST-FAILOVER it sends FAILOVER-GRANTED. From now on the target may own the slots at any moment, so
-   only the cluster bus or the end of the pause can end the job.
+   the migration can no longer be aborted. It ends when the cluster bus reports a new owner, or when the write
+   pause times out.
 4. It deletes its keys when the bus says that the target owns the slots.
 """
 
@@ -75,7 +77,8 @@ class Export(Job):
         if state.now_ms >= self._pause_end_ms:
             self.end(Outcome.PAUSE_TIMEOUT)
             return
-        if state.manual_failover is not None:  # a replica is about to claim the slots, too
+        # During CLUSTER FAILOVER, a replica of this node is about to claim the same slots as the target.
+        if state.manual_failover is not None:
             self.end(Outcome.OWNER_CHANGED)
             return
         self._pause_end_ms = max(self._pause_end_ms, state.now_ms + GRANT_MS)
@@ -88,9 +91,10 @@ class Export(Job):
     def _revoke(self) -> None:
         """Take a higher config epoch to keep the slots, after the target has failed to announce its takeover.
 
-        The target may have saved its claim to the slots just before it crashed or was cut off. On its return,
-        that claim would discard all later writes. The epoch is only raised if most primaries were reachable
-        meanwhile, because they would have reported a claim that had reached them.
+        The target may have saved its claim to the slots just before it crashed or was cut off. When the
+        target returns, that claim would win, and all writes that this node has accepted since would be lost.
+        The epoch is raised only if most primaries were reachable in the meantime: had the target's claim
+        reached them, they would have reported it.
         """
         state, granted_ms = self._state, self.updated_ms
         in_touch = [
@@ -99,7 +103,8 @@ class Export(Job):
             if node.slot_count
         ]
         if 2 * sum(in_touch) > len(in_touch) and state.minority_ms < granted_ms:
-            state.next_epoch()  # skip the epoch that the target has taken
+            # Skip one epoch, because the target may already have used it for its claim to the slots.
+            state.next_epoch()
             state.myself.config_epoch = state.next_epoch()
             state.out.save_config(fsync=True)
             broadcast_pong(state)

@@ -3,7 +3,8 @@
 1. It runs the commands that the source sends, and hides their keys from clients.
 2. After SNAPSHOT-EOF it sends REQUEST-PAUSE, and after PAUSED it sends REQUEST-FAILOVER. Before each, it
    waits until its replicas and its disk have the keys, because the source is about to delete them.
-3. On FAILOVER-GRANTED it claims the slots with a new epoch, unless the source may be taking writes again.
+3. On FAILOVER-GRANTED it claims the slots with a new epoch, unless the source's write pause may already have
+   ended.
 4. After a failure it deletes the keys.
 """
 
@@ -34,7 +35,8 @@ class Import(Job):
     def begin(self) -> None:
         self.phase = self.last_phase = Phase.WAITING_FOR_ACK
         self._state.out.log("notice", f"New slot import job created: {self}.")
-        # Keys that an earlier failure has left here would be mixed with the imported ones.
+        # First delete any keys that a failed migration has left in these slots, so that they are not mixed
+        # with the imported keys.
         self.effects += (Action.TRIM, Action.ANNOUNCE)
 
     def received(self, message: bytes, arguments: Sequence[bytes] = ()) -> None:

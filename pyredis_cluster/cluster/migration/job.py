@@ -66,7 +66,7 @@ class Outcome(Enum):
     PROMOTED = auto()
     RESTARTED = auto()
     REPORTED = auto()
-    """The primary has told this replica of a failure."""
+    """This replica's primary has reported that the migration failed, or a new RDB file is being loaded."""
 
 
 class Action(Enum):
@@ -81,7 +81,10 @@ class Action(Enum):
     TRIM = auto()
     """Delete the keys in those slots of the job that this node does not own."""
     ANNOUNCE = auto()
-    """Tell the replicas that the job has begun or ended, and hide or show its keys."""
+    """Tell the replicas that the migration has begun or ended.
+
+    Also hide the imported keys from clients at the start, and stop hiding them at the end.
+    """
 
 
 class Limits(NamedTuple):
@@ -95,13 +98,13 @@ class Limits(NamedTuple):
 
 
 class Facts(NamedTuple):
-    """The conditions in the server for which a job may have to wait."""
+    """Conditions in the server that a migration checks before it enters its next phase."""
 
     may_snapshot: bool = True
     may_pause: bool = True
     may_take_over: bool = True
     may_write: bool = True
-    """False during any pause of writes."""
+    """Whether this node may write now; False while writes are paused, for whatever reason."""
     is_copied: bool = True
     """Whether the imported keys have reached all replicas and, with `appendfsync always`, the disk."""
     is_on_disk: bool = True
@@ -116,7 +119,10 @@ def sync_request(*words: bytes) -> Request:
 
 
 class Job:
-    """One end of one migration. `source` and `target` are node ids; times are Unix milliseconds."""
+    """The state machine of one slot migration, on its source node or its target node.
+
+    `source` and `target` are node ids; times are Unix milliseconds.
+    """
 
     is_import: bool
 
@@ -129,18 +135,18 @@ class Job:
         self.source = source
         self.target = target
         self.effects: list[Action | Request] = []
-        """Actions, and requests to send to the other node, in order."""
+        """Pending work for the server, in order: actions to perform and requests for the other node."""
         self.phase = self.last_phase = Phase.CONNECTING
-        """`last_phase` stays at the phase in which the job got its outcome."""
+        """The current phase. `last_phase` keeps the phase in which the migration succeeded or failed."""
         self.outcome: Outcome | None = None
         self.detail = ""
         """The error text that belongs to the outcome, if there is one."""
         self.created_ms = self.updated_ms = self.heard_ms = self._ack_sent_ms = state.now_ms
         self.is_announced = False
-        """Whether the replication stream contains the start of the job. The server sets this."""
+        """Whether the start of this migration was propagated to the replicas. The server sets this."""
         self.paused_ms: int | None = None
         self.unsent_bytes = 0
-        """The size of the output for the other node. The server keeps it up to date."""
+        """The number of bytes buffered for the other node but not sent yet. The server updates it."""
         self._opening: Request = []
 
     def __str__(self) -> str:
@@ -266,9 +272,12 @@ class Job:
 
 
 class Tracked(Job):
-    """A migration of this node's primary, or of this node before a restart.
+    """A record of a migration that this node does not run itself.
 
-    If this node turns out to be the primary, it deletes the keys that the migration has left behind.
+    Either this node's primary runs the migration, or this node ran it before a restart.
+
+    If this node is promoted, or restarts as a primary, it deletes the keys that the migration has left
+    behind.
     """
 
     def begin(self) -> None:

@@ -86,14 +86,15 @@ class Migrations(ABC):
             elif is_primary or isinstance(job, Export):
                 job.review()
             else:
-                # A replica must not delete keys. The new primary does that, and then reports the end.
+                # This node has become a replica during an import, so it must not delete the imported keys
+                # itself. The new primary deletes them, and then reports that the migration has ended.
                 job.end(Outcome.DEMOTED)
                 job.close()
                 if job.is_announced:
                     self._track(job.name, job.ranges, job.source, job.target, is_import=job.is_import)
 
     def end_tracked(self, outcome: Outcome, detail: str = "") -> None:
-        """End all jobs that this node only knows from its primary or from loaded data."""
+        """End all `Tracked` migrations, which this node learned of from its primary or an RDB or AOF file."""
         for job in self.jobs:
             if job.phase is Phase.TRACKING:
                 job.end(outcome, detail)
@@ -102,7 +103,8 @@ class Migrations(ABC):
         """Log and remove the migrations that have ended and left no work for the server to do."""
         for job in [job for job in self.jobs if job.phase is Phase.ENDED and not job.effects]:
             self.jobs.remove(job)
-            job.slots = frozenset()  # saves memory while the job stays in the log
+            # Free the set of slots, because the ended job stays in the history of migrations.
+            job.slots = frozenset()
             level: LogLevel = "notice" if job.outcome in (Outcome.SUCCESS, Outcome.CANCELLED) else "warning"
             result = f"State: {self.state_of(job)}, Message: {self.message_of(job) or 'none'}"
             self._state.out.log(level, f"Slot migration {job} finished. {result}")
@@ -167,7 +169,7 @@ class Migrations(ABC):
 
     @abstractmethod
     def noted_in(self, options: RdbOptions) -> RdbOptions:
-        """A copy of `options` with which the RDB data also records the unfinished migrations."""
+        """Return a copy of the RDB writer's `options` that also saves the unfinished migrations."""
 
     @abstractmethod
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:

@@ -54,7 +54,7 @@ _CANCELLATIONS: Final[Mapping[Outcome | None, str]] = {
     Outcome.OWNER_CHANGED: "slots configuration updated",
     Outcome.DEMOTED: "switching to replica",
 }
-"""The outcomes after which a task is not repeated."""
+"""The outcomes that cancel a migration without a retry, each with the reason that Redis reports."""
 _NO_SYNC: Final = "Main channel - Failed to sync with source node: "
 _FAILURES: Final[Mapping[Outcome | None, str]] = {
     Outcome.UNREACHABLE: _NO_SYNC,
@@ -83,13 +83,13 @@ class _Task:
     created_ms: int
     retries: int = 0
     error: str = ""
-    """Why the attempt before `job` has failed, or why the task was dropped."""
+    """The error of the previous attempt, or the reason why the task was cancelled after a failure."""
     dropped_ms: int | None = None
     """When the task was cancelled after `job` had failed."""
 
     @property
     def ended_ms(self) -> int | None:
-        """When the task was completed or cancelled; None while it runs or has only failed."""
+        """When the task was completed or cancelled; None while it runs, or has failed and may be retried."""
         is_final = self.job.outcome is Outcome.SUCCESS or self.job.outcome in _CANCELLATIONS
         return self.job.updated_ms if is_final else self.dropped_ms
 
@@ -326,7 +326,8 @@ class RedisMigrations(Migrations):
         return replace(options, notes=[*options.notes, *notes])
 
     def loaded(self, imports: Sequence[SlotImport], task: bytes) -> None:
-        with suppress(CommandError):  # a missing or malformed AUX field is ignored
+        # `task` comes from an AUX field of the RDB file. Ignore it if it is missing or malformed.
+        with suppress(CommandError):
             self._follow(task)
 
 

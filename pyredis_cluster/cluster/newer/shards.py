@@ -1,9 +1,11 @@
 """From Valkey 8 on, a slot migrates between two shards, not two nodes, so a failover does not end the move.
 
-1. Replicas have the migrating and importing marks of their primary, from SETSLOT or from a full sync.
-2. After a failover in the other shard, a mark names its new primary.
-3. A mark ends when the slot belongs to another shard than the source.
-4. If the source gives the slot away before the target was told, the target takes it.
+1. Replicas copy their primary's marks, that is, the MIGRATING and IMPORTING states of slots. They get them
+   from CLUSTER SETSLOT or from a full sync.
+2. After a failover in the other shard of a migration, the mark is updated to that shard's new primary.
+3. A mark is cleared when a node outside the source shard becomes the owner of the slot.
+4. If the source stops claiming the slot before the target has received SETSLOT NODE, the target assigns the
+   slot to itself.
 5. A shard without slots fails over, too, since it may be importing its first one.
 
 Source: clusterUpdateSlotsConfigWith of Valkey.

@@ -47,7 +47,7 @@ class SimulatedDisk:
         self.sync_s = sync_s
         self._files: dict[str, _Content] = {}
         self._durable: dict[str, _Content] = {}
-        """The files that survive a power failure, by name: those at the last sync of their directories."""
+        """The files that survive a power failure, by path: each directory's entries as of its last fsync."""
         self._directories: dict[str, None] = {"/": None}
         self.locks: dict[str, None] = {}
         self.generation = 0

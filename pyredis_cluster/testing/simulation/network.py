@@ -4,7 +4,8 @@ A connection behaves as with TCP. Bytes arrive in order or not at all. Lost pack
 were sent again. An interrupted link keeps bytes and delivers them when it is restored, unless an end has
 closed by then. A connection attempt without an answer is repeated after one second, two, four and so on.
 
-Sources of the figures: RFC 6298 (a SYN is repeated after 1 s), Linux (lost data, after 200 ms at least).
+The delays are those of RFC 6298 (a SYN is retransmitted after 1 s) and of Linux (lost data is retransmitted
+after at least 200 ms).
 """
 
 from __future__ import annotations

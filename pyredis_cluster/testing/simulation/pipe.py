@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.simulation.network import Address, NetworkWorld
 
 _WINDOW_BYTES = 256 * 1024
-"""The size of the buffers of network and receiver. When they are full, the sender is told to pause."""
+"""How many bytes may be in transit or unread, like a TCP window. Beyond that, the sender must pause."""
 
 Data = bytes | bytearray | memoryview
 
@@ -124,7 +124,7 @@ class SimulatedTransport(asyncio.Transport):
         self.socket: object = None
         """The value of `get_extra_info` for `socket`, for programs that ask for one."""
         self._most_buffered = 0
-        """How many bytes may wait outside the network's buffers before the protocol is told to pause."""
+        """The write buffer's high-water mark: bytes allowed beyond `_WINDOW_BYTES` before `pause_writing`."""
 
     def begin(self, protocol: asyncio.Protocol) -> None:
         """Connect this end to `protocol`, which then gets the received data."""
@@ -216,8 +216,8 @@ class SimulatedTransport(asyncio.Transport):
     def vanish(self, *, silently: bool) -> None:
         """Remove this end. The other end sees the end of the stream, or nothing if `silently`.
 
-        The protocol of this end gets a call of `connection_lost` only if it has closed the connection itself,
-        not if its process has ended.
+        `connection_lost` is called on this end's protocol only if the protocol has closed the connection
+        itself, not if its simulated process was killed.
         """
         if self._is_lost:
             return

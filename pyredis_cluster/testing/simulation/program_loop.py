@@ -1,7 +1,7 @@
-"""Virtual time for programs of users: unchanged asyncio clients, and the servers they connect to.
+"""An event loop that runs user code in virtual time: unmodified asyncio clients and their servers.
 
-Connections are made in a simulated network with a single host. Anything that would leave the program, such as
-a thread or a real socket, is refused with an error.
+Connections are made in a simulated network with a single host. Anything outside the simulation, such as a
+thread or a real socket, is refused with an error.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class ProgramSocket:
 
 
 class ProgramLoop(VirtualLoop):
-    """An event loop with a network, a clock and random numbers, which servers that start in it use.
+    """A virtual-time event loop that gives its servers a simulated network, clock and random generator.
 
     `limit_s` is the virtual time that the program may take, and `unix_time_s` the time of the clock at its
     start.
@@ -79,8 +79,8 @@ class ProgramLoop(VirtualLoop):
 
     def __init__(self, *, seed: int, limit_s: float, unix_time_s: int) -> None:
         super().__init__()
-        # Restore asyncio's default handler, which logs uncaught exceptions of callbacks. The handler of the
-        # base class keeps the first one to raise it when the program ends.
+        # Restore asyncio's default handler, which logs uncaught exceptions of callbacks. The base class's
+        # handler would instead store the first exception and raise it when the program ends.
         self.set_exception_handler(None)
         self.limit_s = limit_s
         self.random = random.Random(seed)
