@@ -83,7 +83,7 @@ class Change:
     handler: Handler | None = None
 
     def set_handler(self, handler: Handler) -> Handler:
-        """A decorator for the command's new handler."""
+        """Decorator that registers `handler` as the command's new handler."""
         self.handler = handler
         return handler
 
@@ -112,10 +112,10 @@ class Additions(Group):
         """Pairs of a command's name, such as `client|kill`, and its change."""
 
     def since(self, since: str, *names: str, **traits: Unpack[Traits]) -> Callable[[Handler], Handler]:
-        """Declare how commands differ from the releases in `since` on, such as `7.4.0,valkey-8.0.0`.
+        """Declare a change to the commands `names`, made in the releases `since` (`7.4.0,valkey-8.0.0`).
 
-        A function that is decorated with this replaces the handler, including wrappers of older releases.
-        `Traits` describes the other arguments.
+        If the result is used as a decorator, the decorated function replaces the commands' handler and any
+        wrappers added by older releases. `Traits` describes the other arguments.
         """
         change = Change(since, traits)
         self.changes += [(name.lower().replace(" ", "|"), change) for name in names]

@@ -94,17 +94,17 @@ class Blocking:
         self.sessions: dict[Session, None] = {}
         """The waiting clients, in the order in which they began to wait."""
         self._needed: dict[_Place, Value] = {}
-        """The values that keys had when clients with `needs_keys` began to wait."""
+        """The value of each key when XREADGROUP blocked on it, to detect removal or overwriting."""
         self._ready: dict[_Place, None] = {}
         self._is_serving = False
         self.not_before_ms = 0
-        """When a DEBUG SLEEP that has just been requested will end, in Unix milliseconds; else 0.
+        """The Unix time in milliseconds at which the latest DEBUG SLEEP ends; 0 once `serve` has used it.
 
-        The server sleeps only after it has served the waiting clients. So for them, it sets the clock to this
-        time, at which more keys may have expired.
+        Blocked clients are served before the sleep really starts. `serve` advances the clock to this time
+        first, so that they do not see keys that expire during the sleep.
         """
         self.is_held = False
-        """While a script is paused in the middle of its changes, clients wait even for ready keys."""
+        """True while a script is paused midway: blocked clients are not served, even for ready keys."""
 
     @property
     def timed_count(self) -> int:

@@ -57,7 +57,7 @@ class BufferCron:
         self.recent = RecentBuffers()
 
     def run(self, now_ms: int) -> None:
-        """Adapt the buffers of some clients, in turn. Must be called `hz` times a second."""
+        """Resize the buffers of the next few clients, round-robin. Must be called `hz` times a second."""
         server = self._server
         sessions = server.sessions
         if not sessions:

@@ -39,7 +39,10 @@ class Call:
         return self.session.resp
 
     def propagate(self, *argv: bytes) -> None:
-        """Propagate `argv` to replicas and the AOF instead of the request. Call it once for each command."""
+        """Propagate `argv` to replicas and the AOF instead of the request.
+
+        To propagate several commands, call this once for each.
+        """
         self.server.propagation.replace(self.db.index, list(argv))
 
     def propagate_nothing(self) -> None:

@@ -88,7 +88,7 @@ _NEWER: dict[Version, re.Pattern[bytes]] = {
 
 
 def client_capabilities(session: Session) -> bytes:
-    """The letters for what the client has announced with Valkey's CLIENT CAPA."""
+    """The `capa` field of Valkey's CLIENT LIST: `r` if the client has sent CLIENT CAPA redirect."""
     return b"r" if session.follows_redirects else b""
 
 

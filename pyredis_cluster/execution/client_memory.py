@@ -157,9 +157,9 @@ def _overhead_bytes(session: Session, transaction: Transaction | None) -> int:
 
 
 def _table_bytes(names: Sized) -> int:
-    """The bytes of a Redis hash table with these names.
+    """The size in bytes of a Redis hash table with one entry for each of `names`.
 
-    While it grows, which is most of the time, the old table of half the size exists, too.
+    Includes the old table of half the size that Redis keeps while rehashing, which is most of the time.
     """
     count = len(names)
     if not count:

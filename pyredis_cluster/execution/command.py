@@ -139,7 +139,7 @@ class Docs:
     version: Version = DEFAULT
     """The Redis version to describe. Changes in later versions are not shown."""
     module: str = ""
-    """The module that has the command. Such a command may have an upper-case name."""
+    """The Redis module that provides the command, if any. Module commands may have upper-case names."""
 
     @property
     def shown_history(self) -> list[tuple[str, str]]:
@@ -193,7 +193,7 @@ class Command:
     former: list[Former] = field(default_factory=list)
     """The differences in older versions (`Group.before`)."""
     takes_any_subcommand: bool = False
-    """Whether its own handler is called for unknown subcommands."""
+    """Whether an unknown subcommand is passed to this command's handler instead of being refused."""
 
     @property
     def shown_flags(self) -> list[str]:

@@ -24,8 +24,8 @@ class CountingSession(Session):
     def execute_gated(self, argv: Request) -> None:
         """Run one request on the slow path, which makes all checks, such as for ACL rules and `maxmemory`.
 
-        Pipelined requests were added to `tot-cmds` in advance, so the later ones are subtracted while it
-        runs.
+        `execute` has already counted the whole pipeline for `tot-cmds`. The requests after this one are
+        subtracted while it runs, so that it sees the correct count.
         """
         later = length_hint(self._waiting)
         self.commands -= later + 1

@@ -35,7 +35,10 @@ def describe_briefly(command: Command) -> list[Reply]:
 
 
 def former_flags(command: Command) -> list[bytes]:
-    """The flags that COMMAND INFO showed before 7.0: without newer ones, but with some that are tips now."""
+    """The command's flags as COMMAND INFO showed them before 7.0.
+
+    Newer flags are left out, and old flags that have since become command tips are included.
+    """
     newer = {"no_async_loading", "no_multi", "allow_busy", "no_mandatory_keys", "blocking"}
     names = [name.encode() for name in command.shown_flags if name not in newer]
     if MAY_REPLICATE in command.flags:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 _KEYS_PER_LOOK = 16
 _CLIENTS_PER_MS = 4
-"""Limits how often all clients are measured, as that delays requests: 400 clients at most every 100 ms."""
+"""Rate limit for measuring client memory, which delays requests: with 400 clients, once per 100 ms."""
 _NEAR = 0.95
 _FAR = 0.90
 _SHORT_TIME_US = 500
@@ -115,8 +115,9 @@ class Eviction:
         if ledger is not None:
             ledger.alarm_bytes = int(self._server.maxmemory * _NEAR) - STARTUP_BYTES - self._other_bytes
             if ledger.total > ledger.alarm_bytes:
-                # Memory is already close to `maxmemory`, so start checking it before each request. The alarm
-                # fires only when keys grow, and would miss growth in the memory of clients.
+                # Memory is already close to `maxmemory`, so start checking it before each request. The
+                # `alarm_bytes` threshold is only tested when keys grow, so it would miss growing client
+                # memory.
                 self._come_near()
 
     def _come_near(self) -> None:

@@ -51,17 +51,17 @@ class Action(Enum):
     """What a fault does to a request."""
 
     ERROR = "error"
-    """Not run; the reply is an error."""
+    """Reply with an error instead of running the request."""
     MOVED = "moved"
-    """Not run; redirected to another address, which need not serve the slot."""
+    """Reply with MOVED instead of running the request. The given address need not serve the slot."""
     ASK = "ask"
-    """Not run; redirected to another address for this request only."""
+    """Reply with an ASK redirection instead of running the request."""
     CUT = "cut"
-    """Run; half of the reply is sent, then the connection is closed."""
+    """Run the request, send half of the reply, and close the connection."""
     SILENCE = "silence"
-    """Run; neither its reply nor any later one is sent, until `heal_all` closes the connection."""
+    """Run the request, but send neither its reply nor any later one. `heal_all` closes the connection."""
     CLOSE = "close"
-    """Not run; the connection is closed."""
+    """Close the connection instead of running the request."""
 
 
 @dataclass(slots=True)

@@ -56,7 +56,7 @@ GATE_SUBSCRIBED = 1 << 2
 Messages that one of its own requests causes are sent after the reply.
 """
 GATE_REPLY = 1 << 3
-"""CLIENT REPLY OFF or SKIP, or another reason not to simply append the reply to the output."""
+"""The client's replies are suppressed by CLIENT REPLY OFF or SKIP."""
 GATE_MONITOR = 1 << 4
 """Some client of this server uses MONITOR, so the requests of all clients must be shown to it."""
 GATE_MAXMEMORY = 1 << 5
@@ -79,7 +79,7 @@ GATE_ASYNC_LOADING = 1 << 14
 GATE_WRITABLE_REPLICA = 1 << 15
 """This server is a replica that accepts writes: see `LocalExpiry`."""
 GATE_FAULTS = 1 << 16
-"""A test wants some requests to get wrong replies: see `Faults`."""
+"""A fault injected with the command FAULT may change the replies to some requests: see `Faults`."""
 GATE_BUSY = 1 << 17
 """A script has been running for so long that clients get BUSY for all but a few commands."""
 GATE_TRACKING = 1 << 18
@@ -105,7 +105,7 @@ GATE_DEBUG_SYNC = 1 << 27
 GATE_UNREAD = 1 << 28
 """The client has left so much output unread that its requests must wait until it reads."""
 GATE_METERED = 1 << 29
-"""Some statistics need to see each command: see `ServerState.set_meter`."""
+"""A statistics callback, as for HOTKEYS, must run after each command: see `ServerState.set_meter`."""
 GATE_SIZED = 1 << 30
 """The size of each request and reply must be measured, for Valkey's COMMANDLOG."""
 GATE_IMPORT_SOURCE = 1 << 31
@@ -130,7 +130,7 @@ _ALLOWED_SUBSCRIBED = frozenset(
     }
 )
 _HTTP = frozenset({b"post", b"host:"})
-"""How a request starts if a browser was tricked into connecting to this port."""
+"""First words of HTTP lines. As command names, they indicate a cross-protocol attack through a browser."""
 
 _LOADING_ERROR = CommandError("LOADING Redis is loading the dataset in memory")
 _LINK_DOWN = CommandError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
@@ -349,7 +349,10 @@ def _redirect(session: Session, entry: Entry, argv: list[bytes]) -> CommandError
 
 
 def redirection_to_primary(session: Session, flags: CommandFlag) -> CommandError | None:
-    """REDIRECT if this is a replica outside a cluster, and a request with these flags is for its primary."""
+    """The REDIRECT error if this is a non-cluster replica and its primary must serve the request, else None.
+
+    The primary serves writes, and also reads unless the client has sent READONLY.
+    """
     roles = session.server.replication_roles
     if session.server.cluster is not None or roles is None or roles.primary is None:
         return None

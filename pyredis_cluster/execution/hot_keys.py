@@ -18,7 +18,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.table import Entry
 
 MOST_KEYS = 10_000
-"""The limit of keys with a counter. Counts are exact below it; at the limit, the lower half is dropped."""
+"""The maximum number of tracked keys. When it is reached, the half with the lowest counts is dropped.
+
+Until then, the counts are exact.
+"""
 
 
 @dataclass(slots=True)

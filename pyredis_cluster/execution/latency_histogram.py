@@ -14,7 +14,10 @@ from collections import defaultdict
 _LONGEST_NS = 1_000_000_000
 _BUCKET_BITS = 8
 _MOST_COUNTS = 2048
-"""How many different durations are kept. An HDR histogram has about as many buckets from 1 µs on."""
+"""With more distinct durations than this, `limit_size` merges the counts that share a Redis bucket.
+
+Redis's HDR histogram has about this many buckets from 1 µs upwards.
+"""
 
 Counts = defaultdict[int, int]
 """The number of calls by their duration in microseconds."""
@@ -33,14 +36,14 @@ def percentile_us(counts: Counts, percentile: float) -> float:
 
 
 def bucket_end_us(place: int) -> float:
-    """The limit with index `place` in LATENCY HISTOGRAM, in microseconds: 1.031, 2.063, 4.127 and so on."""
+    """The upper bound of bucket number `place` of LATENCY HISTOGRAM, in µs: 1.031, 2.063, 4.127 and so on."""
     return min((1032 << place) - 1, (1 << 30) - 1) / 1000
 
 
 def distribution(counts: Counts) -> dict[int, int]:
-    """Maps limits in microseconds to the number of calls that took at most that long.
+    """The cumulative histogram: maps bucket bounds in µs to the number of calls that took at most that long.
 
-    Each limit is twice the one before. A limit is left out if its number would be the same as the one before.
+    Each bound is twice the previous one. Buckets that add no calls are left out.
     """
     found: dict[int, int] = {}
     place = total = 0

@@ -47,9 +47,9 @@ class LocalExpiry:
                 self._keys[(db.index, key)] = None
 
     def expire_due(self) -> None:
-        """Remove expired keys among those that `end` has remembered. Each call checks some of them.
+        """Check some of the keys whose expiry times this replica's clients have set, and remove expired ones.
 
-        Keys that no longer have an expiry time are forgotten.
+        Keys that no longer have an expiry time are not tracked any more.
         """
         server = self._server
         keyspace = server.keyspace

@@ -142,7 +142,7 @@ def key_bytes(database: Database, key: bytes, samples: int) -> int | None:
 
 
 def _allocated(size: int) -> int:
-    """The size that an allocator uses for `size` bytes: at least the next multiple of 8."""
+    """`size` rounded up to a multiple of 8, the least that an allocator would reserve for it."""
     return (size + 7) & ~7
 
 

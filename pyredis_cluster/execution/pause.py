@@ -118,8 +118,8 @@ class Pauses:
 
     def _end_due(self) -> None:
         now_ms = self._server.keyspace.now_ms
-        # The timer has another clock than the pauses and may fire a little early. So the pause that ends
-        # first counts as over in any case.
+        # The timer uses a different clock from the pause deadlines and may fire slightly early. So always
+        # treat the pause with the earliest deadline as ended.
         first_ms = min(pause.until_ms for pause in self._pauses.values() if pause.until_ms is not None)
         self._timer = None
         self._pauses = {

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 _HELP_IS_WRITTEN_SO = version("7.2")
 _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
-"""Before this version, a container was a single command that parsed its second word itself."""
+"""The first version with real subcommands. Before it, a command like CONFIG parsed its own second word."""
 
 _CLUSTER_IS_DISABLED = CommandError("ERR This instance has cluster support disabled")
 
@@ -48,7 +48,8 @@ def _as_of(command: Command, of: Version) -> Command | None:
     for former in sorted(command.former, key=lambda each: each.until, reverse=True):
         if of < former.until:
             found = _changed(found, former)
-    # Keep only the differences that were not applied, so that even older versions can be derived from this.
+    # Keep only the differences that were not applied, so that the result can be converted to an even older
+    # version.
     found = replace(found, former=[former for former in command.former if former.until <= of])
     if command.subcommands and of < _SUBCOMMANDS_ARE_COMMANDS:
         return _as_one_command(found)

@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 Effect = tuple[int, Request]
-"""A command to propagate, after the index of the database in which it runs."""
+"""A (database index, command) pair to propagate."""
 
 _NO_DATABASE = -1
-"""For MULTI and EXEC, which run in any database."""
+"""The database index for MULTI and EXEC, which need no preceding SELECT."""
 
 
 class ForReplicas(list[bytes]):
@@ -133,9 +133,12 @@ class Propagation:
         self.is_due = False
         """Whether the server has already been asked to call `deliver` for this batch."""
         self.unlike_requests = 0
-        """How many commands were added that may differ from what a client sent. `fold` compares it."""
+        """Counts the commands added by `record`, which may differ from the requests that clients sent.
+
+        `fold` reuses the received bytes of requests only if this counter did not change while they ran.
+        """
         self._folded = 0
-        """The number of commands in `batch` minus its number of items, since `fold` joins commands."""
+        """The number of commands in `batch` minus `len(batch)`. `fold` joins commands into one item."""
         self.writers: dict[Session, None] = {}
         """The clients that ran requests while `batch` was not empty. WAIT needs their replication offset."""
         self.sinks: list[Sink] = []

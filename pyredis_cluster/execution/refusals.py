@@ -16,12 +16,12 @@ class Refusals:
 
     unknown_command: Callable[[list[bytes]], CommandError]
     allowed_subscribed: str
-    """The first commands that the error lists if a client with subscriptions sends a forbidden command."""
+    """The commands that the error for a subscribed client lists as allowed, before PING, QUIT and RESET."""
     replica_touches_no_keys: CommandError
     not_local_in_script: tuple[tuple[bytes, str], ...] = ()
-    """Special errors for keys that a script cannot use here, by the start of the error that clients get.
+    """Replacement texts for cluster errors, such as CROSSSLOT, when the command is called from a script.
 
-    `%s` stands for the command's name.
+    Each pair is the prefix of the normal error and the text for scripts. `%s` stands for the command's name.
     """
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
@@ -34,7 +34,10 @@ class Refusals:
     redirects_blocked_clients: bool = False
     """Whether a primary that becomes a replica keeps blocked clients that sent CLIENT CAPA or READONLY."""
     tracks_despite_overlap: bool = True
-    """Whether CLIENT TRACKING takes effect although it replies that two prefixes after the first overlap."""
+    """Whether CLIENT TRACKING still enables tracking after a prefix overlap error.
+
+    This applies only if two new prefixes overlap and neither is the first. Other overlaps always fail.
+    """
     sorts_plain_numbers_only: bool = False
     """Whether SORT refuses numbers that are hexadecimal or begin with a blank."""
     checks_arity_for_scripts: bool = False

@@ -46,7 +46,7 @@ class ReplaySession(Session):
         self.deny_blocking = True
         self._failed = failed
         self.failed_command = ""
-        """The name of the command that failed last. Inside a transaction, `failed` only gets the EXEC."""
+        """The name of the last failed command. In a transaction, the `failed` callback only sees EXEC."""
 
     def set_gate(self, bit: int, on: bool) -> None:
         """Set or clear a GATE_ bit if it is for MULTI, MONITOR or closing, else do nothing.

@@ -181,14 +181,14 @@ class ServerState:
         self.scripting: Scripting | None = None
         """Scripts and functions; None before the first one."""
         self.hot_keys: HotKeys | None = None
-        """The running or last period of HOTKEYS START."""
+        """The measurements of the current or most recent HOTKEYS START; None if there are none."""
         self.maxmemory = 0
         self.tracking: Tracking | None = None
         """For client-side caching; None while no client uses it."""
         self.slept_ns = 0
-        """The total time of DEBUG SLEEP.
+        """The total time of all DEBUG SLEEP commands.
 
-        It is added before the server sleeps, as the handler returns first.
+        The handler adds its time in advance, because the server only sleeps after the handler has returned.
         """
         self.debug = DebugSettings()
         self.buffer_cron = BufferCron(self)
@@ -205,10 +205,9 @@ class ServerState:
         self.max_bulk_bytes = 0
         """proto-max-bulk-len: the maximum length of a string."""
         self.delays_output: Callable[[Session], bool] | None = None
-        """Whether the output of a session must wait until the changes are safe on disk.
+        """A function that tells whether a session's output must be held back until the AOF is fsynced.
 
-        None if output never has to wait. Once the changes are safe, the function's owner puts the session
-        into `outboxes`.
+        None if output never has to wait. After the fsync, the AOF code adds the session to `outboxes`.
         """
         self.on_error: Callable[[Entry | None, CommandError], None] | None = None
         """Called for each error while commands from a primary or an AOF run, since these must not fail."""
@@ -322,7 +321,10 @@ class ServerState:
         self.set_gate(GATE_METERED, bool(self.meters))
 
     def observers_changed(self) -> None:
-        """Turn reports of changed keys on if WATCH, blocked clients or others now need them, else off."""
+        """Install the keyspace's change callback if any feature needs it, else remove it.
+
+        Such features include WATCH, blocked clients, keyspace notifications and client-side caching.
+        """
         keyspace = self.keyspace
         is_wanted = (
             self.watches.sessions

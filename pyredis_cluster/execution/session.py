@@ -44,7 +44,7 @@ Request = list[bytes]
 _OPENING_BRACE = ord("{")
 
 OUTPUT_PAUSE_BYTES = (1 << 20) - 32
-"""After this much output, the rest of a batch waits until the network has sent some of it."""
+"""After this many bytes of replies, the remaining pipelined requests wait until some output is sent."""
 
 
 def _ignore(value: bool) -> None:
@@ -60,7 +60,7 @@ class Session:
     """
 
     obeys = False
-    """Whether requests run even if this server does not serve their slots (`ReplaySession`)."""
+    """Whether the requests come from a primary or the AOF, and so run even for slots not served here."""
     link_flags = b"M"
     """The flags that CLIENT LIST shows if this session applies a replication stream (see `obeys`)."""
     is_script = False
@@ -152,12 +152,15 @@ class Session:
         self.last_interaction_ms = self.created_ms
         self.last_entry: Entry | None = None
         self.commands = self.net_input_bytes = self.net_output_bytes = 0
-        """Totals for CLIENT LIST. They are only complete in the versions that show them."""
+        """Command and traffic totals for CLIENT LIST. Only complete in versions that show them."""
         self.is_readonly = False
         self.follows_redirects = False
         """Whether the client has sent Valkey's CLIENT CAPA redirect."""
         self.uncounted_pieces = 64
-        """For speed, `execute` does not measure a reply of up to this many pieces, if the last is short."""
+        """For speed, `execute` does not measure a reply that adds at most this many items to `out`.
+
+        The exception is a reply whose last item is longer than 1 KiB.
+        """
         self.is_asking = False
         self.no_evict = False
         self.no_touch = False
@@ -166,10 +169,10 @@ class Session:
         """Whether the client has logged in as another node of the cluster (Redis 8)."""
         self.is_authenticated = True
         self.on_authentication: Callable[[bool], None] = _ignore
-        """Called when the client may, or may no longer, send requests of any size."""
+        """Called with whether the client counts as authenticated, to update its request size limits."""
         self.reply_off = False
         self.skip_replies = 0
-        """For CLIENT REPLY SKIP: 2 until the request without a reply arrives, 1 while it runs."""
+        """The state of CLIENT REPLY SKIP: 0 if off, 2 before the next request, 1 while that request runs."""
         self.tracking: ClientTracking | None = None
         """For client-side caching; None unless the client has sent CLIENT TRACKING ON."""
         self.transaction: Transaction | None = None
@@ -198,13 +201,13 @@ class Session:
         """
 
     def next_requests(self, most: int) -> list[Request]:
-        """The requests after the running one, as far as they have arrived with it; at most `most`.
+        """Up to `most` pipelined requests that arrived together with the running request and follow it.
 
         A command can use them to prepare work for several requests at once.
         """
         if not length_hint(self._waiting):
             return []
-        # `__reduce__` is meant for copying an iterator. It also tells the list and the next index.
+        # Peek without consuming: the iterator's `__reduce__` returns its list and its next index.
         state: Any = self._waiting.__reduce__()
         _, (requests,), start = state
         return list(requests[start : start + most])
@@ -448,10 +451,10 @@ class Session:
         encode_into(self.out.append, reply, self.resp)
 
     def send_push(self, wire: bytes) -> None:
-        """Send the client a message that is no reply, such as one from a channel.
+        """Send the client an out-of-band message, such as a Pub/Sub message.
 
-        If a request of this client is running, the message comes after the reply. `execute` has no code for
-        that, since it leaves all requests of subscribers and monitors to `execute_gated`.
+        If a request of this client is running, the message comes after the reply. The fast path in `execute`
+        need not handle this, since all requests of subscribers and monitors go through `execute_gated`.
         """
         if self.is_closing:
             return

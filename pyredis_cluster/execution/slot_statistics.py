@@ -109,7 +109,7 @@ class SlotStatistics:
             self._bytes_out[slot] += replied + self._replicated_bytes(session, argv)
 
     def _slot_of(self, session: Session, entry: Entry, argv: list[bytes]) -> int | None:
-        """The slot for which a command counts. A script that may use several slots counts for none."""
+        """The slot to which a command's statistics are attributed; None for a script that may cross slots."""
         if session.is_script:
             self._script_crosses = session.may_cross_slots
         elif self._script_crosses:

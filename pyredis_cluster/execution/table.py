@@ -12,7 +12,7 @@ from pyredis_cluster.protocol.reply import Raw
 
 KEYLESS = 0
 ONE_KEY = 1
-"""Exactly one key, at argument 1. `Session.execute` checks its slot itself, which is faster."""
+"""Key mode of commands whose only key is argument 1. For speed, `Session.execute` checks the slot inline."""
 OTHER_KEYS = 2
 _KEY_SLICES = {KEYLESS: None, ONE_KEY: slice(1, 2, 1)}
 
@@ -88,11 +88,11 @@ class Entry:
 
 
 class Measurement:
-    """Times a call that continues after its handler has returned: MIGRATE, a slow script, or EXEC with one.
+    """Times a call that continues after its handler has returned.
 
-    Must be created before the handler returns. As for any call, the server first counts the time until the
-    handler returned. `finish` replaces that time by the total time. No other call of the same command may be
-    counted in between.
+    Such calls are MIGRATE, a slow script, and an EXEC that contains either. Must be created before the
+    handler returns. As for any call, the server first counts the time until the handler returned. `finish`
+    replaces that time by the total time. No other call of the same command may be counted in between.
     """
 
     def __init__(self, entry: Entry, started_ns: int) -> None:

@@ -35,7 +35,7 @@ _MESSAGE = encode(Push([b"message", b"__redis__:invalidate", b""]), 2).removesuf
 """How the message about changed keys starts, for RESP3 and RESP2. The names of the keys follow."""
 
 _REMOVED_AT_ONCE = 100
-"""The first pass of `limit_keys` removes at most this many keys, the next one twice as many, and so on."""
+"""The nth consecutive call of `limit_keys` that finds too many keys removes at most n times this many."""
 
 
 class ClientTracking:
@@ -56,9 +56,9 @@ class ClientTracking:
     def __init__(self, session: Session) -> None:
         self.session = session
         self.redirect = 0
-        """The id of the client that gets the messages instead; 0 for none."""
+        """The id of the client to which invalidation messages are redirected (REDIRECT); 0 for none."""
         self.is_broken = False
-        """Whether the client `redirect` had disconnected when it should have got a message."""
+        """Whether an invalidation message was lost because the REDIRECT target had disconnected."""
         self.is_broadcast = False
         self.opt_in = False
         self.opt_out = False
@@ -103,7 +103,7 @@ class Tracking:
         self.running: Session | None = None
         """The session whose command is running, if `gate` runs it. Scripts have a session of their own."""
         self._own: list[bytes | None] = []
-        """Messages for the running client about keys (None: about all keys), sent after its reply."""
+        """Invalidated keys (None: all keys) to report to the running command's own client after its reply."""
         self._passes = 0
         """How many passes of `limit_keys` in a row have found too many keys."""
 

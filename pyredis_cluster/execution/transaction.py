@@ -133,7 +133,7 @@ class Execution:
             encode_into(self._parts.append, reply, session.resp)
 
     def wait(self) -> None:
-        """Pause the transaction: its next request runs when `go_on` gets the reply to the running one."""
+        """Pause the transaction until `go_on` is called with the reply of the running request."""
         self._is_waiting = True
 
     def go_on(self, reply: Reply) -> Reply:

@@ -36,7 +36,7 @@ class Wish:
     locally: bool = False
     """For WAITAOF: whether this server must have the changes on disk, too."""
     then: Callable[[], Reply] | None = None
-    """For other commands than WAIT: what to do after the wait. It may raise CommandError."""
+    """For commands like CLUSTER SETSLOT: produces the reply after the wait. May raise CommandError."""
 
 
 class Waits:
@@ -47,9 +47,9 @@ class Waits:
         self._waiting: dict[Session, tuple[Wish, Blocked]] = {}
 
     def wait(self, session: Session, wish: Wish, timeout_ms: int) -> Reply:
-        """Return how many replicas have the changes, if these are enough or the client may not block.
+        """Run WAIT or WAITAOF: reply at once if enough replicas have the changes or the client cannot block.
 
-        Otherwise, return NO_REPLY, and reply when there are enough replicas or the timeout ends.
+        Otherwise, return NO_REPLY, and send the count when enough replicas have them or the timeout ends.
         """
         count, is_enough = self._count(wish)
         return count if is_enough else self.block(session, wish, timeout_ms, count)

@@ -63,7 +63,7 @@ class WriteStops:
         self._server.set_gate(GATE_STOP_WRITES, stops)
 
     def refusal_of_script(self) -> CommandError | None:
-        """The error for a script that declares flags, but not `no-writes`; None if writes are allowed now."""
+        """The error if writes are refused now, for a script whose `#!` line lacks `no-writes`; else None."""
         if self._is_read_only:
             return _READ_ONLY_FOR_SCRIPTS
         if self._snapshot_error is not None:

@@ -15,7 +15,7 @@ from math import isinf
 from struct import Struct
 
 _MAX_INTEGER = float(2**62)
-"""Above this, Redis writes integers in the same way as fractions."""
+"""Above this magnitude, Redis formats whole numbers like other doubles, so they may get an exponent."""
 
 _MASK_64 = (1 << 64) - 1
 _DOUBLE = Struct("<d")

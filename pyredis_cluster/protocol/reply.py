@@ -168,7 +168,7 @@ BULK_HEADER: Final = tuple(b"$%d\r\n" % length for length in range(1024))
 _BULK_HEADER_LINE: Final = tuple(b"$%d" % length for length in range(1024))
 
 _FEW = 8
-"""Arrays with more elements are encoded as a whole, if possible, instead of element by element."""
+"""For arrays longer than this, try to encode all elements with one join instead of one by one."""
 
 _Append = Callable[[bytes], None]
 

@@ -51,7 +51,7 @@ _HUGE_AGGREGATE = re.compile(rb"[*~>]\d{7}").search
 
 _BULK_HEADER = re.compile(rb"\$(0|[1-9][0-9]{0,8})\r\n").match
 _MANY_ARGUMENTS = 8
-"""From this number of arguments on, several are parsed at once."""
+"""If at least this many arguments of a request remain, `StrictParser` parses them in bulk."""
 
 _STAR, _LINE_FEED = b"*\n"
 _PLUS, _EQUALS, _OPENING, _GREATER, _TILDE, _BAR, _PERCENT = b"+=(>~|%"

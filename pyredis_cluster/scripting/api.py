@@ -58,9 +58,9 @@ class LuaApi:
         self._used_bytes: Callable[[], int] = int
         self._most_bytes = 0
         self.failure: Exception | None = None
-        """An exception in this server's own code.
+        """An unexpected exception in the server's Python code during the script, or None.
 
-        The script gets an error, and the engine raises this at the end.
+        The script sees a Lua error, and the engine raises the exception again when the script ends.
         """
 
     def attach(self, table_from: Callable[..., Any], used_bytes: Callable[[], int], most_bytes: int) -> None:

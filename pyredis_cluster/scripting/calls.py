@@ -41,9 +41,7 @@ _OTHER_SLOT = CommandError("ERR Script attempted to access keys that do not hash
 
 
 _Plain = tuple["Entry", int, int, bool]
-"""A command that needs few checks: its entry, the least and the greatest number of words in its requests, and
-whether it may write.
-"""
+"""A fast-path command: (table entry, minimum and maximum `len(argv)`, whether it may write)."""
 
 _UNLIMITED = 1 << 62
 
@@ -74,7 +72,7 @@ class ScriptRun:
     code: Code
     is_read_only: bool
     started_ns: int | None
-    """When the run began, by the monotonic clock. None for brief code (`Code.is_brief`)."""
+    """When the run began, by the monotonic clock. None for scripts that cannot loop (`Code.is_brief`)."""
     replicates_to: int
     has_written: bool
     is_slow: bool
@@ -118,7 +116,7 @@ class ScriptSession(Session):
         self.obeys = False
         self.run: ScriptRun | None = None
         self._known: dict[bytes, _Plain] = {}
-        """Commands that need few checks, by their names as scripts have spelled them."""
+        """Cache of the commands eligible for the fast path, keyed by name as spelled in the script."""
         self._plain = self._known
         """The commands that may take the fast path; empty if the caller needs key tracking or ACL checks."""
 

@@ -63,14 +63,14 @@ class Code:
         self.start = interpreter.run_script if is_eval else interpreter.run_function
         """The Lua function that calls `function` with keys and arguments."""
         self.starts: dict[bytes, tuple[int, Any]] = {}
-        """What `Engine.execute_brief` needs for each value of the argument `numkeys`.
+        """Cache for the fast path `Engine.execute_brief`, keyed by the argument `numkeys`.
 
-        That is the least number of words in the request, and a Lua function that runs the script with the
-        keys and arguments that it gets.
+        Each value is the minimum length of the request, and a Lua function that takes the keys and arguments
+        and runs the script.
         """
         self.is_eval = is_eval
         self.is_brief = is_eval and _may_repeat(source) is None
-        """Whether the code cannot run for long, because nothing in it can be repeated."""
+        """Whether this is an EVAL script that cannot loop or recurse, and so cannot run for long."""
         self.is_compatible = ScriptFlag.COMPATIBLE in flags
         """Whether the script does not begin with a `#!` line, like scripts before Redis 7."""
         self.is_read_only = ScriptFlag.NO_WRITES in flags

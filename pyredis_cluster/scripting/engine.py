@@ -67,7 +67,7 @@ _LOAD_TIMED_OUT = b"ERR FUNCTION LOAD timeout"
 _MAX_PLAIN_ARGUMENTS = 4000
 """More arguments than this are passed as tables, because Lua takes only some thousand values at once."""
 _MOST_PREPARED_KEYS = 64
-"""For this many keys or more, `execute_brief` is not used."""
+"""Scripts called with this many keys or more do not use the fast path `execute_brief`."""
 _INT64_MIN = -(2**63)
 
 

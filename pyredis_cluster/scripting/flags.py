@@ -31,10 +31,11 @@ FLAG_NAMES = {
 
 
 def split_shebang(source: bytes, *, has_engines: bool = False) -> tuple[ScriptFlag, bytes]:
-    """The flags that the first line of a script declares, and the source without that line's text.
+    """Split a script into the flags of its `#!` line and the source without that line's text.
 
-    The line feed stays, so that lines keep their numbers. Raises CommandError if the line is invalid.
-    With `has_engines`, the name `lua` may be in any case and is checked last, as since Valkey 8.1.
+    The line feed stays, so that lines keep their numbers. Raises CommandError if the line is invalid. With
+    `has_engines` (Valkey 8.1 and later), the engine name `lua` is case-insensitive and is validated after the
+    flags.
     """
     if not source.startswith(b"#!"):
         return ScriptFlag.COMPATIBLE, source

@@ -102,7 +102,7 @@ class Interpreter:
         self.used_now: Callable[[], int] = runtime.get_memory_used
         """Returns the number of bytes that the Lua interpreter currently uses."""
         self.most_bytes = limits.memory_bytes - limits.reserve_bytes
-        """Python passes no value to Lua if `used_now` would then exceed this."""
+        """The memory use above which Python refuses to pass values to Lua: the limit minus the reserve."""
         api.attach(runtime.table_from, runtime.get_memory_used, self.most_bytes)
         self.limit_memory()
 

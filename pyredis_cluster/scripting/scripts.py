@@ -30,7 +30,7 @@ class Scripts:
         self._no_script = _NO_SCRIPT
         self.known: dict[bytes, Code] = {}
         self.use: Callable[[bytes], Code | None] = self.known.get
-        """Returns the script with this SHA1 for a run, or None. A method would make EVALSHA slower."""
+        """Looks up a script by SHA1 to run it; None if unknown. A bound `dict.get` keeps EVALSHA fast."""
         self.interpreter: Interpreter | None = None
 
     def load(self, source: bytes) -> Code:
@@ -55,7 +55,7 @@ class Scripts:
         self.interpreter = None
 
     def find(self, sha: bytes) -> Code:
-        """The script with this SHA1, in upper or lower case, to run it. Raises NOSCRIPT if there is none."""
+        """Look up a script to run by its SHA1, ignoring case. Raises NOSCRIPT if there is none."""
         script = self.use(sha) or self.use(sha.lower())
         if script is None:
             raise self._no_script

@@ -64,12 +64,12 @@ class Strand:
         return self._switch(None)
 
     def pause(self) -> None:
-        """Pause the running function, which calls this. Returns when the function is resumed."""
+        """Called by the running function to pause itself. Returns when the function is resumed."""
         if self._caller is not None:
             self._caller.switch(PAUSED)
 
     def abandon(self) -> None:
-        """End a paused function, by an exception that its call of `pause` raises.
+        """End a paused function by raising an exception from its call of `pause`.
 
         If the function on this Strand calls `abandon` itself, it is not ended, but runs on until it returns.
         """
@@ -79,8 +79,8 @@ class Strand:
 
     def _switch(self, value: Any) -> Any:
         self._caller = getcurrent()
-        # The greenlet switches back to its parent when the function ends. If it looked up the caller in this
-        # Strand instead, the two would refer to each other and never be freed.
+        # Tell the greenlet through `parent` where to return its result. If it read the caller from this
+        # Strand instead, the greenlet and the Strand would form a reference cycle and never be freed.
         self._greenlet.parent = self._caller
         result = self._greenlet.switch(value)
         self._caller = None

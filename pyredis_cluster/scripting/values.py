@@ -37,7 +37,7 @@ from pyredis_cluster.protocol.reply import (
 )
 
 _MAX_INTEGER = 2**62 - 1
-"""Redis formats larger numbers of scripts with an exponent."""
+"""The largest Lua number that `redis.call` passes as a plain integer. Redis gives larger ones an exponent."""
 
 _ELEMENT_BYTES = 64
 """The bytes that an element of a Lua table takes, without its text."""

@@ -28,7 +28,7 @@ ABSENT: Final[Mapping[str, Category]] = {
     "module|unload": _ADMIN,
     "script|debug": Category.SLOW | Category.SCRIPTING,
 }
-"""Commands of Redis 7.2 that this server may lack. Rules can name them, so that all ACL files are valid."""
+"""Redis 7.2 commands that this server may lack. Rules can still name them, so any Redis ACL file loads."""
 
 
 class NamedCommand(NamedTuple):
@@ -57,7 +57,7 @@ class Catalog:
         self.allows_all_channels = False
         """Whether new users and selectors may use all channels (`acl-pubsub-default`)."""
         self.has_database_rules = has(of, "valkey-9.1.0")
-        """Whether there are rules like `db=0,1`. Such versions ignore the rules about payloads."""
+        """Whether `db=0,1` rules are supported. Versions with them ignore the `sanitize-payload` rules."""
         self.database_count = 1
         self.shows_payload_rule = of >= (7, 2)
         """Whether new users have the rule `sanitize-payload`, as in Redis 7.2 and later."""

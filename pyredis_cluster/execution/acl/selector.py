@@ -156,7 +156,7 @@ class Selector:
 
     def _allow_subcommand(self, name: bytes) -> None:
         """Allow a subcommand (`config|get`), or a command only with a certain first argument (`select|0`)."""
-        # Before 7.0, commands had no subcommands: all after the first | is the argument.
+        # Before 7.0, commands had no subcommands, so everything after the first `|` is the argument.
         parent, _, argument = name.rpartition(b"|") if self._catalog.has_selectors else name.partition(b"|")
         command = self._catalog.find(parent)
         if command.is_subcommand:

@@ -23,10 +23,10 @@ class DenialTexts:
     key: bytes
     channel: bytes
     in_script: dict[Reason, bytes] | None = None
-    """The texts that scripts get. If None, they get `script_prefix` and the normal text."""
+    """The error texts for commands called from scripts. If None: `script_prefix` plus the normal text."""
     script_prefix: bytes = b""
     subject: bytes = b"User %(user)b"
-    """The beginning of the replies of ACL DRYRUN."""
+    """How a denial reply of ACL DRYRUN refers to the user, before "has no permissions to ..."."""
 
     def explain(self, username: bytes, denial: Denial, command: Command) -> bytes:
         """The error message, without the error code at its beginning."""

@@ -168,7 +168,10 @@ class Users:
         self._server.authentication.update_all()
 
     def _is_as_saved(self, line: bytes) -> bool:
-        """Whether ACL SAVE would write exactly this line, so that its unusual characters are intended."""
+        """Whether ACL SAVE would write exactly this ACL file line.
+
+        If so, its non-ASCII characters are taken to be intentional and are not normalised or refused.
+        """
         users: dict[bytes, User] = {}
         faults = list(self._read_line(line, "", 0, users))
         return not faults and [b"user " + user.describe() for user in users.values()] == [line]

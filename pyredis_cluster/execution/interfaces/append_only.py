@@ -15,7 +15,7 @@ class AppendOnly(Protocol):
     """The append-only file of a server, whether it is on or off."""
 
     on_synced: list[Callable[[], None]]
-    """Called when `synced_offset` has changed, for clients that wait for it."""
+    """Callbacks that run when `synced_offset` changes, to wake clients that wait for an fsync (WAITAOF)."""
 
     @property
     def is_enabled(self) -> bool:

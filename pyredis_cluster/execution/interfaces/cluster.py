@@ -151,8 +151,8 @@ class Cluster(Protocol):
     def mislead(self, topology: FalseTopology, memory: object) -> None:
         """Show clients the wrong nodes and slots in `topology` instead of the real ones.
 
-        Everything else is shown as it was in `memory`, an earlier result of the method `memory`, or as it is
-        now if `memory` is None.
+        The parts that `topology` does not override come from `memory`, a copy of the cluster state that the
+        method `memory()` returned earlier. If `memory` is None, they come from the current state.
         """
 
     def tell_truth(self) -> None:

@@ -43,7 +43,7 @@ class NewerCluster(Cluster, Protocol):
         """Make this replica an empty primary in a new shard."""
 
     def plan_shutdown(self, modifiers: Collection[str]) -> None:
-        """Set which of the modifiers `safe` and `failover` the next shutdown has."""
+        """Set the SHUTDOWN options (`safe`, `failover`) that apply to the next shutdown."""
 
     def reset_statistics(self) -> None:
         """Reset the cluster statistics that CONFIG RESETSTAT clears in the emulated version."""

@@ -71,7 +71,7 @@ class Replicas(Protocol):
     def history_changed(self) -> None:
         """Called when this server has a new replication id, or is about to load the data of a primary.
 
-        All replicas are disconnected and must sync again. The replication stream goes on with a SELECT.
+        All replicas are disconnected and must sync again. The next replicated command is preceded by SELECT.
         """
 
     def keep_backlog(self) -> None:

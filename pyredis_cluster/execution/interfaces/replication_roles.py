@@ -74,9 +74,9 @@ class ReplicationRoles(Protocol):
         """
 
     def resume_from(self, replid: str, offset: int, database: int) -> None:
-        """Record that the data belongs to history `replid` up to `offset`. The next sync resumes there.
+        """Record the replication id and offset of the loaded data, so that the next sync can be partial.
 
-        `database` is the database that is selected at this place of the replication stream.
+        `database` is the database that is selected at that offset of the replication stream.
         """
 
     def acknowledge(self) -> None:

@@ -14,7 +14,7 @@ class ScriptingFigures(NamedTuple):
     eval_vm_bytes: int = 0
     """Memory of the interpreter for EVAL."""
     scripts_bytes: int = 0
-    """The source code of the scripts, and what the server needs to manage them."""
+    """Memory of the cached scripts: their source code plus bookkeeping overhead."""
     scripts: int = 0
     function_vm_bytes: int = 0
     functions_bytes: int = 0
@@ -27,11 +27,11 @@ class Scripting(Protocol):
 
     @property
     def is_paused(self) -> bool:
-        """Whether a script is interrupted, since it runs for so long that other clients must get replies."""
+        """Whether a long-running script is paused so that the server can reply to other clients."""
 
     @property
     def busy_refusal(self) -> CommandError:
-        """The error for requests that must wait for the running script."""
+        """The BUSY error for requests that are refused while a script runs."""
 
     def figures(self) -> ScriptingFigures:
         """Statistics for INFO."""

@@ -59,9 +59,9 @@ class Sentinel(Protocol):
         """Save sentinel.conf. Raises CommandError."""
 
     def fail_over(self, name: bytes, *, is_coordinated: bool = False) -> Reply:
-        """Start a failover of the master `name`. Only a coordinated one asks other sentinels.
+        """Start a failover of the master `name`. Other sentinels are asked to vote only if `is_coordinated`.
 
-        Raises CommandError if that is impossible.
+        Raises CommandError if the failover cannot start.
         """
 
     def reset(self, pattern: bytes) -> Reply:

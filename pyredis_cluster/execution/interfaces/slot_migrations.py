@@ -17,7 +17,11 @@ class SlotMigrations(Protocol):
 
     prevents_pause: bool
     prevents_takeover: bool
-    """For tests: whether exports wait before they pause writes, and imports before they take the slots."""
+    """Test switches that hold a migration at one step.
+
+    `prevents_pause` holds exports before they pause writes; `prevents_takeover` holds imports before they
+    take ownership of the slots.
+    """
 
     def start(self, words: Sequence[bytes]) -> list[str]:
         """Begin the migrations that these arguments describe, and return their names. Raises CommandError."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 NO_ENDPOINT: Final = b"none"
 ENDPOINT_TYPES: Final = (b"internal-ip", b"internal-fqdn", b"external-ip", b"external-fqdn", NO_ENDPOINT)
 NOTICE_S: Final = 2
-"""The time that Redis Cloud names in MIGRATING and FAILING_OVER."""
+"""The advance notice in seconds that MIGRATING and FAILING_OVER announce, as in Redis Cloud."""
 
 _NUMBERS_PER_MS: Final = 1000
 _LOOPBACK: Final = ("127.0.0.1", "[::1]")
@@ -46,9 +46,9 @@ class Notifier:
         """Whether this server is being replaced."""
 
     def subscribe(self, session: Session, endpoint_type: bytes) -> list[Push]:
-        """Notify a client from now on. Returns the earlier notifications that it must get.
+        """Subscribe a client to maintenance notifications. Returns the earlier ones to replay to it.
 
-        Those are the latest MIGRATED or FAILED_OVER, and a MOVING that was sent during its handshake.
+        These are the latest MIGRATED or FAILED_OVER, and a MOVING that was sent during its handshake.
         """
         self._endpoint_types[session] = endpoint_type
         missed = [self._last_completion] if self._last_completion is not None else []

@@ -20,7 +20,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
 
 _NOTICE_MS: Final = 500
-"""The time from announcement to pause. go-redis cannot relax the timeout of a request that it has sent."""
+"""The delay between notifying clients and pausing writes.
+
+Clients need it to relax their timeouts: go-redis cannot do so for a request that it has already sent.
+"""
 _CHECK_INTERVAL_MS: Final = 20
 _IN_PROGRESS = CommandError("ERR the node is already being replaced")
 

@@ -47,7 +47,10 @@ _PHRASES = {
         "<redis>": "<command>",
     },
 }
-"""Phrases of Redis and their replacements by release, the newest first. `{name}` is the `shown_name`."""
+"""For each Valkey release, newest first: Redis phrases and their replacements.
+
+`{name}` stands for the result of `shown_name`, Valkey or Redis.
+"""
 
 
 def poses_as_redis(config: Config) -> bool:

@@ -65,7 +65,7 @@ class Console:
         """Whether the script has called `redis.breakpoint`."""
         self._line = 0
         self.is_stepping = True
-        """Whether the script stops at the next line. Until then its commands are shown."""
+        """Whether the client is single-stepping: the script stops at each line and prints its commands."""
         self.is_abandoned = False
         """Whether the client has disconnected."""
         self._commands: dict[bytes, Command] = {}
