@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import field
-from itertools import islice
+from itertools import chain, islice
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.client_memory import client_memory
 from pyredis_cluster.execution.gate import GATE_REPLICA
 from pyredis_cluster.execution.replication_memory import ReplicationMemory, replication_memory
+from pyredis_cluster.keyspace.split_table import dicts_of
 from pyredis_cluster.keyspace.types.sizes import (
     DICT_ENTRY_BYTES,
     OBJECT_BYTES,
@@ -151,7 +152,8 @@ def _sampled_bytes(database: Database) -> int:
     items = database.values.items()
     sampled = list(islice(items, _SAMPLED_KEYS))
     if len(items) > _SAMPLED_KEYS:
-        sampled += islice(reversed(items), min(_SAMPLED_KEYS, len(items) - _SAMPLED_KEYS))
+        newest = chain.from_iterable(reversed(each.items()) for each in reversed(dicts_of(database.values)))
+        sampled += islice(newest, min(_SAMPLED_KEYS, len(items) - _SAMPLED_KEYS))
     total = sum(value.memory_bytes() - OBJECT_BYTES + string_bytes(key) for key, value in sampled)
     return total * len(items) // len(sampled)
 

@@ -40,13 +40,16 @@ def freeing(*tables: Table) -> Iterator[None]:
             yield
 
 
-def refilling(
-    deadlines: list[tuple[int, bytes]], keys: list[bytes], expires: dict[bytes, int]
-) -> Iterator[None]:
-    """Move `keys` with their current expiry times into the heap `deadlines`. Yields after each batch."""
-    while keys:
-        for key in keys[-_KEYS_PER_STEP:]:
-            if key in expires:
-                heappush(deadlines, (expires[key], key))
-        del keys[-_KEYS_PER_STEP:]
-        yield
+def refilling(deadlines: list[tuple[int, bytes]], tables: list[dict[bytes, int]]) -> Iterator[None]:
+    """Push the keys of `tables` with their expiry times onto the heap `deadlines`. Yields after each batch.
+
+    The tables may change between two batches.
+    """
+    for expires in tables:
+        keys = list(expires)
+        while keys:
+            for key in keys[-_KEYS_PER_STEP:]:
+                if key in expires:
+                    heappush(deadlines, (expires[key], key))
+            del keys[-_KEYS_PER_STEP:]
+            yield

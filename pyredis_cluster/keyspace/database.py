@@ -19,6 +19,15 @@ from pyredis_cluster.keyspace.chores import MANY_KEYS, freeing, refilling
 from pyredis_cluster.keyspace.frequency import initial_frequency
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.scan_index import ScanIndex, Walk
+from pyredis_cluster.keyspace.split_index import SplitIndex
+from pyredis_cluster.keyspace.split_table import (
+    SPLIT_AT,
+    FrozenTable,
+    KeyTable,
+    SplitTable,
+    dicts_of,
+    freeing_tables,
+)
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
@@ -42,6 +51,7 @@ class Database:
         "_scan_index",
         "deadlines",
         "expires",
+        "had_field_times",
         "index",
         "keyspace",
         "measured_lengths",
@@ -57,8 +67,9 @@ class Database:
     def __init__(self, keyspace: Keyspace, index: int) -> None:
         self.keyspace = keyspace
         self.index = index
-        self.values: dict[bytes, Value] = {}
-        self.expires: dict[bytes, int] = {}
+        self.values: KeyTable[Value] = {}
+        """Like `expires`, a dict that may be replaced by a `SplitTable` when a key is added."""
+        self.expires: KeyTable[int] = {}
         """Maps each key that expires to its Unix time in milliseconds."""
         self.deadlines: list[tuple[int, bytes]] = []
         """A heap of (expiry time as Unix time in milliseconds, key).
@@ -68,12 +79,14 @@ class Database:
         """
         self.slot_keys: list[dict[bytes, None] | None] | None = None
         """In cluster mode, the keys of each slot; None for an empty slot."""
-        self.sizes: dict[bytes, int] = {}
-        self.measured_lengths: dict[bytes, int] = {}
+        self.had_field_times = False
+        """False if no hash here has expiry times for fields. If True, the values must be searched for one."""
+        self.sizes: KeyTable[int] = {}
+        self.measured_lengths: KeyTable[int] = {}
         """For `MemoryLedger`: the size of each key, and each container's length when it was last measured."""
-        self.unsaved: dict[bytes, Value | None] | None = None
+        self.unsaved: dict[bytes, Value | None] | FrozenTable[Value] | None = None
         """During a snapshot: keys with the values that are still to be written; see `Snapshot`."""
-        self._scan_index: ScanIndex | Walk | None = None
+        self._scan_index: ScanIndex | SplitIndex | Walk | None = None
         if keyspace.slotted:
             self.slot_keys = [None] * SLOT_COUNT
 
@@ -218,7 +231,11 @@ class Database:
         """Add a key that does not exist yet. The caller must call `changed` afterwards."""
         keyspace = self.keyspace
         value.lru = keyspace.lru_clock if not keyspace.is_lfu else initial_frequency(keyspace.lru_clock)
+        if type(self.values) is dict and len(self.values) >= SPLIT_AT and keyspace.chores is not None:
+            self.split_values()
         self.values[key] = value
+        if value.has_field_times:
+            self.had_field_times = True
         if self.slot_keys is not None:
             slot = key_slot(key)
             keys = self.slot_keys[slot]
@@ -230,6 +247,27 @@ class Database:
             self._scan_index.add(key)
         if self.keyspace.observer is not None:
             self.keyspace.observer(self, key, NOTIFY_NEW, b"new")
+
+    def split_values(self) -> None:
+        """Replace the large dict `values` by a `SplitTable`, if this server runs in a dedicated process."""
+        if self.keyspace.chores is None or not isinstance(self.values, dict):
+            return
+        self.values = SplitTable(self.values)
+        self.sizes, self.measured_lengths = (
+            self._like_values(self.sizes),
+            self._like_values(self.measured_lengths),
+        )
+        index = self._scan_index
+        walk = index.walk if isinstance(index, ScanIndex) else index
+        self._scan_index = SplitIndex(self.values, walk) if isinstance(walk, Walk) else None
+
+    def _like_values(self, table: KeyTable[int]) -> KeyTable[int]:
+        """`table`, as a `SplitTable` if `values` is one."""
+        return SplitTable(table) if isinstance(table, dict) and isinstance(self.values, SplitTable) else table
+
+    def forget_sizes(self) -> None:
+        """Empty `sizes` and `measured_lengths`."""
+        self.sizes, self.measured_lengths = self._like_values({}), self._like_values({})
 
     def put(self, key: bytes, value: Value) -> None:
         """Set the value of `key`, whether or not the key exists, and remove its expiry time."""
@@ -245,6 +283,8 @@ class Database:
             value.lru = old.lru
             self._touch(value)
             self.values[key] = value
+            if value.has_field_times:
+                self.had_field_times = True
             if self.keyspace.lazy_free.server_del:
                 self.keyspace.lazy_free.note(old, lazily=True)
             if self.keyspace.reports_overwrites:
@@ -268,8 +308,11 @@ class Database:
         """
         expires = self.expires
         expires[key] = when_ms
+        count = len(expires)
+        if count >= SPLIT_AT and type(expires) is dict and self.keyspace.chores is not None:
+            self.expires = SplitTable(expires)
         deadlines = self.deadlines
-        if len(deadlines) > 2 * len(expires) + _STALE_DEADLINES:
+        if len(deadlines) > 2 * count + _STALE_DEADLINES:
             self._rebuild_deadlines()
         else:
             heappush(deadlines, (when_ms, key))
@@ -282,9 +325,8 @@ class Database:
             heapify(self.deadlines)
             return
         self.deadlines = []
-        keys = list(self.expires)
         chores.table_created()
-        chores.add(refilling(self.deadlines, keys, self.expires))
+        chores.add(refilling(self.deadlines, dicts_of(self.expires)))
         chores.add(freeing(outdated))
 
     def remove_expire(self, key: bytes) -> bool:
@@ -357,6 +399,8 @@ class Database:
         self.values = {}
         self.expires = {}
         self.deadlines = []
+        self.had_field_times = False
+        self.forget_sizes()
         self._scan_index = None
         if self.slot_keys is not None:
             self.slot_keys = [None] * SLOT_COUNT
@@ -366,8 +410,8 @@ class Database:
         """Delete all keys as `clear` does, but free their memory later if there are many (FLUSHALL ASYNC)."""
         chores = self.keyspace.chores
         if chores is not None and len(self.values) >= MANY_KEYS:
-            chores.add(freeing(self.values, self.expires, self.deadlines, self.sizes))
-            chores.add(freeing(*filter(None, self.slot_keys or ())))
+            chores.add(freeing_tables([self.values, self.expires, self.sizes, self.measured_lengths]))
+            chores.add(freeing(self.deadlines, *filter(None, self.slot_keys or ())))
             if self._scan_index is not None:
                 chores.add(freeing(*self._scan_index.tables()))
         return self.clear()
@@ -380,19 +424,23 @@ class Database:
                 setattr(self, name, theirs)
                 setattr(other, name, mine)
 
-    def scan_index(self) -> ScanIndex:
+    def scan_index(self) -> ScanIndex | SplitIndex:
         """The index of the keys for SCAN and random picks. The first call takes O(n), later ones O(1)."""
-        if not isinstance(self._scan_index, ScanIndex):
-            self._scan_index = ScanIndex(self.values, self._scan_index)
+        index = self._scan_index
+        if index is None or isinstance(index, Walk):
+            values = self.values
+            index = ScanIndex(values, index) if isinstance(values, dict) else SplitIndex(values, index)
+            self._scan_index = index
             self.table_copied()
-        return self._scan_index
+        return index
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
-        """The next cursor, and up to `count` keys (SCAN). The first call copies the keys to a list."""
+        """The next cursor, and up to `count` keys (SCAN). The first call copies keys to a list."""
         if self._scan_index is None:
             if not cursor and count >= len(self.values):
                 return 0, list(self.values)
-            self._scan_index = Walk(self.values)
+            values = self.values
+            self._scan_index = Walk(values) if isinstance(values, dict) else SplitIndex(values)
             self.table_copied()
         return self._scan_index.scan(cursor, count)
 

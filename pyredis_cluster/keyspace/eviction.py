@@ -103,12 +103,8 @@ class Evictor:
 
     def _sample(self, db: Database, count: int) -> list[bytes]:
         """Up to `count` random keys that may be evicted; the same key may occur more than once."""
-        # Use `random()`: `randrange` would take twice as long, and evictions spend most of their time here.
-        random = self._random.random
         if not self._is_volatile:
-            order = db.scan_index().order if db.values else []
-            size = len(order)
-            return [order[int(random() * size)] for _ in range(count)] if order else []
+            return db.scan_index().sample(self._random, count) if db.values else []
         expires = db.expires
         if not expires:
             return []
@@ -118,6 +114,8 @@ class Evictor:
             # The heap of expiry times is incomplete while it is being rebuilt, so don't sample from it. Take
             # the keys that were the first to get an expiry time.
             return list(islice(expires, count))
+        # Use `random()`: `randrange` would take twice as long, and evictions spend most of their time here.
+        random = self._random.random
         picks = [deadlines[int(random() * size)] for _ in range(2 * count)]
         # `deadlines` also has outdated entries. If all picks are outdated, take any keys with an expiry time:
         # there are probably only a few.

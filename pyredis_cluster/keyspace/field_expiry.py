@@ -67,6 +67,7 @@ class TimedDatabase(Database):
         """Return the hash at `key` as a `TimedHash`, whose fields can expire. Converting a hash is O(n)."""
         if not isinstance(value, TimedHash):
             value = self.values[key] = TimedHash.from_hash(value)
+            self.had_field_times = True
             self._start_expiring(value)
         return value
 

@@ -50,8 +50,8 @@ class MemoryLedger:
         self.alarm_bytes = 0
         self.total = 0
         for db in keyspace.databases:
-            db.sizes = {key: key_bytes(db, key, value) for key, value in db.values.items()}
-            db.measured_lengths = {}
+            db.forget_sizes()
+            db.sizes.update((key, key_bytes(db, key, value)) for key, value in db.values.items())
             self.total += sum(db.sizes.values())
 
     def note(self, db: Database, key: bytes) -> None:
@@ -78,8 +78,6 @@ class MemoryLedger:
     def forget_all(self, db: Database) -> None:
         """Subtract the bytes of all keys of `db`, which were deleted. O(n)."""
         self.total -= sum(db.sizes.values())
-        db.sizes = {}
-        db.measured_lengths = {}
 
     def _is_time_to_measure(self, db: Database, key: bytes, length: int) -> bool:
         """Whether a container is new, has changed its length by an eighth, or is due to be measured again."""

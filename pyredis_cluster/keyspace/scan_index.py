@@ -48,6 +48,11 @@ class Walk:
         """
         self._stale_count = 0
 
+    @property
+    def next_number(self) -> int:
+        """The number that the next added element will get. All cursors so far are lower."""
+        return len(self.elements) + self._offset
+
     def add(self, element: bytes) -> None:
         """Give the next number to an element that was just added to the dict. O(1)."""
         self.elements.append(element)
@@ -78,6 +83,14 @@ class Walk:
             return 0, found
         return numbers[start] if start < len(numbers) else start + self._offset, found
 
+    def random(self, random: Random) -> bytes:
+        """A uniformly random element; there must be one. It takes two tries on average, at most."""
+        elements = self.elements
+        while True:
+            index = int(random.random() * len(elements))
+            if index >= self._removed_below.get(elements[index], 0):
+                return elements[index]
+
     def tables(self) -> list[Table]:
         """The internal lists and dicts that hold the elements, so that they can be freed in steps."""
         return [self.elements, self._removed_below]
@@ -89,7 +102,7 @@ class Walk:
 
     def _drop_outdated(self) -> None:
         are_current = self._are_current(self.elements, 0)
-        later_numbers = range(len(self._numbers) + self._offset, len(self.elements) + self._offset)
+        later_numbers = range(len(self._numbers) + self._offset, self.next_number)
         self._numbers = array("Q", compress(chain(self._numbers, later_numbers), are_current))
         self.elements = list(compress(self.elements, are_current))
         self._offset = later_numbers.stop - len(self.elements)
@@ -104,13 +117,14 @@ class ScanIndex:
     random picks O(1).
     """
 
-    __slots__ = ("_walk", "order", "position")
+    __slots__ = ("order", "position", "walk")
 
     def __init__(self, elements: Iterable[bytes], walk: Walk | None = None) -> None:
         """Index `elements`. Pass their existing SCAN order as `walk`, if any, to keep cursors valid."""
         self.order = list(elements)
         self.position = {element: place for place, element in enumerate(self.order)}
-        self._walk = walk
+        self.walk = walk
+        """The order for SCAN; None until a scan needs it."""
 
     def __len__(self) -> int:
         return len(self.order)
@@ -119,8 +133,8 @@ class ScanIndex:
         """Add an element that is not in the index."""
         self.position[element] = len(self.order)
         self.order.append(element)
-        if self._walk is not None:
-            self._walk.add(element)
+        if self.walk is not None:
+            self.walk.add(element)
 
     def discard(self, element: bytes) -> None:
         """Remove an element, if it is in the index."""
@@ -131,12 +145,12 @@ class ScanIndex:
         if place < len(self.order):
             self.order[place] = last
             self.position[last] = place
-        if self._walk is not None:
-            self._walk.discard(element)
+        if self.walk is not None:
+            self.walk.discard(element)
 
     def tables(self) -> list[Table]:
         """The internal lists and dicts that hold the elements, so that they can be freed in steps."""
-        return [self.order, self.position, *(self._walk.tables() if self._walk is not None else ())]
+        return [self.order, self.position, *(self.walk.tables() if self.walk is not None else ())]
 
     def random(self, random: Random) -> bytes:
         """A uniformly random element; the index must not be empty."""
@@ -145,10 +159,15 @@ class ScanIndex:
         order = self.order
         return order[int(random.random() * len(order))]
 
+    def sample(self, random: Random, count: int) -> list[bytes]:
+        """`count` uniformly random elements, possibly with repetitions; the index must not be empty."""
+        order, draw, size = self.order, random.random, len(self.order)
+        return [order[int(draw() * size)] for _ in range(count)]
+
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """The next cursor, and up to `count` elements. Cursor 0 starts a scan, and is returned at its end."""
-        if self._walk is None:
+        if self.walk is None:
             if not cursor and count >= len(self.order):
                 return 0, self.order.copy()
-            self._walk = Walk(self.order)
-        return self._walk.scan(cursor, count)
+            self.walk = Walk(self.order)
+        return self.walk.scan(cursor, count)

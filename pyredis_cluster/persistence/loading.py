@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.keyspace.frequency import initial_frequency
+from pyredis_cluster.keyspace.split_table import SPLIT_AT
 from pyredis_cluster.persistence.rdb.errors import UNEXPECTED_END, RdbError
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
@@ -90,8 +91,6 @@ class KeyspaceSink:
         self.migration_task = b""
         """The slot migration that a node of Redis 8.4 was running when it wrote the data."""
         self.select(0)
-        if keyspace.databases[0].expires_fields:
-            self._entry, self.entry = self.entry, self._entry_with_times  # type: ignore[method-assign]
 
     @property
     def replication_note(self) -> ReplicationNote | None:
@@ -118,6 +117,7 @@ class KeyspaceSink:
         if not self._is_filled:
             self._database.clear()
         self._values = self._database.values
+        self._split_at = self.keys_loaded + SPLIT_AT
         self._slot_keys = self._database.slot_keys
 
     def resize(self, keys: int, expires: int) -> None:
@@ -135,6 +135,9 @@ class KeyspaceSink:
         if self._is_filled:
             self._merge(key, value)
         else:
+            if self.keys_loaded == self._split_at:
+                self._database.split_values()
+                self._values = self._database.values
             if self._values.setdefault(key, value) is not value:
                 self._replace(key, value)
             elif self._slot_keys is not None:
@@ -144,6 +147,8 @@ class KeyspaceSink:
                     self._slot_keys[slot] = {key: None}
                 else:
                     keys[key] = None
+        if value.has_field_times:
+            self._note_field_times(key, cast("TimedHash", value))
         value.lru = self._access
         if idle_s is not None or frequency is not None:
             self._set_access(value, idle_s, frequency)
@@ -151,19 +156,14 @@ class KeyspaceSink:
             self._database.set_expire(key, expire_ms)
         self.keys_loaded += 1
 
-    def _entry_with_times(
-        self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None
-    ) -> None:
-        """Add a key, and schedule the expiry of its hash fields, if any.
-
-        Used instead of `entry` in versions that support field expiry.
-        """
-        self._entry(key, value, expire_ms, idle_s, frequency)
-        if value.has_field_times and self._values.get(key) is value:
-            cast("TimedDatabase", self._database).follow(key, cast("TimedHash", value))
+    def _note_field_times(self, key: bytes, value: TimedHash) -> None:
+        """Schedule the expiry of the fields of a loaded hash, in versions that support that."""
+        self._database.had_field_times = True
+        if self._database.expires_fields:
+            cast("TimedDatabase", self._database).follow(key, value)
 
     def _merge(self, key: bytes, value: Value) -> None:
-        if key in self._values:
+        if key in self._database.values:
             self._replace(key, value)
         else:
             self._database.add(key, value)

@@ -1,19 +1,19 @@
 """Writes the keyspace as it was at one moment, in slices, while commands go on changing it.
 
-Redis forks a process for this. Here each database's table is copied when the snapshot begins, which takes
-some tens of milliseconds per million keys. The copy still has the keys that are replaced or deleted later. A
-value that is about to be changed in place is written first: `Keyspace.on_write` is called before each such
-change.
+Redis forks a process for this. Here each database's table is copied when the snapshot begins, or part by part
+if it is a `SplitTable`. The copy still has the keys that are replaced or deleted later. A value that is about
+to be changed in place is written first: `Keyspace.on_write` is called before each such change.
 """
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Final, Protocol, cast
 
-from pyredis_cluster.keyspace.chores import MANY_KEYS, freeing
+from pyredis_cluster.keyspace.chores import MANY_KEYS, Chores, freeing
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
+from pyredis_cluster.keyspace.split_table import FrozenTable, KeyTable, V
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 
@@ -43,6 +43,11 @@ class Format(Protocol):
         """Encode the end of the file."""
 
 
+def _frozen(table: KeyTable[V]) -> dict[bytes, V | None] | FrozenTable[V]:
+    """The present content of a table, which later changes do not affect."""
+    return cast("dict[bytes, V | None]", table.copy()) if isinstance(table, dict) else table.freeze()
+
+
 class _Frozen:
     """The keys of one database as they were when the snapshot began.
 
@@ -53,13 +58,26 @@ class _Frozen:
 
     def __init__(self, db: Database, slots: Sequence[int] | None) -> None:
         self.database = db.index
+        values = db.values
         if slots is None or db.slot_keys is None:
-            self.unsaved = cast("dict[bytes, Value | None]", db.values.copy())
+            self.unsaved = _frozen(values)
             db.table_copied()
         else:
-            self.unsaved = {key: db.values[key] for slot in slots for key in db.slot_keys[slot] or ()}
-        self.expires = db.expires.copy()
+            self.unsaved = {key: values[key] for slot in slots for key in db.slot_keys[slot] or ()}
+        self.expires = _frozen(db.expires)
         db.unsaved = self.unsaved
+
+    def parts(self) -> Iterable[dict[bytes, Value | None]]:
+        """`unsaved` as one or more dicts. Write all keys of each before taking the next."""
+        return [self.unsaved] if isinstance(self.unsaved, dict) else self.unsaved.copies()
+
+    def release(self, chores: Chores | None) -> None:
+        """End the snapshot of this database, and let `chores` free its large tables."""
+        for table in (self.unsaved, self.expires):
+            if isinstance(table, FrozenTable):
+                table.thaw()
+            if chores is not None and len(table) >= MANY_KEYS:
+                chores.add(freeing(table) if isinstance(table, dict) else table.freeing())
 
 
 class _Large:
@@ -97,15 +115,14 @@ class Snapshot:
     """
 
     def __init__(self, keyspace: Keyspace, form: Format, *, slots: Sequence[int] | None = None) -> None:
-        """Copy the tables of all databases, but not the values in them. O(keys), in fast C code.
+        """Freeze the tables of all databases, but not the values. O(keys) in C code, unless they are split.
 
         With `slots`, the snapshot only has the keys of these slots.
         """
         assert keyspace.preserve is None, "another snapshot is being taken"
         self._keyspace = keyspace
         self._form = form
-        tables = [_Frozen(db, slots) for db in keyspace.databases if db.values]
-        self._databases = [each for each in tables if each.unsaved]
+        self._databases = [_Frozen(db, slots) for db in keyspace.databases if db.values]
         self._early: dict[_Frozen, list[bytes]] = {}
         """Entries that were written early because their values were about to change."""
         self._large: _Large | None = None
@@ -131,9 +148,8 @@ class Snapshot:
             keyspace.preserve_with(None)
             for db in keyspace.databases:
                 db.unsaved = None
-            if keyspace.chores is not None and self.keys_total >= MANY_KEYS:
-                for frozen in self._databases:
-                    keyspace.chores.add(freeing(frozen.unsaved, frozen.expires))
+            for frozen in self._databases:
+                frozen.release(keyspace.chores)
 
     def _preserve(self, db: Database, key: bytes, value: Value) -> None:
         if self._large is not None and self._large.value is value:
@@ -157,16 +173,16 @@ class Snapshot:
     def _write(self) -> Generator[bytes, None, None]:
         yield self._form.begin()
         for frozen in self._databases:
-            yield self._form.select(frozen.database, len(frozen.unsaved), len(frozen.expires))
-            for pieces in self._write_database(frozen):
-                yield b"".join(pieces)
+            if frozen.unsaved:
+                yield self._form.select(frozen.database, len(frozen.unsaved), len(frozen.expires))
+                for part in frozen.parts():
+                    yield from map(b"".join, self._write_part(frozen, part))
         self._let_go()
         yield self._form.end()
 
-    def _write_database(self, frozen: _Frozen) -> Iterator[list[bytes]]:
+    def _write_part(self, frozen: _Frozen, unsaved: dict[bytes, Value | None]) -> Iterator[list[bytes]]:
         entry = self._form.entry
         expires = frozen.expires.get
-        unsaved = frozen.unsaved
         pieces: list[bytes] = []
         size = done = 0
         for key, value in unsaved.items():

@@ -17,7 +17,6 @@ from pyredis_cluster.persistence.snapshot import Snapshot
 from pyredis_cluster.records import record
 
 if TYPE_CHECKING:
-    from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.value import Value
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -90,18 +89,9 @@ def _joined(
 
 
 def _version(keyspace: Keyspace, has_functions: bool) -> int:
-    """The RDB version for the header. O(keys), but fast unless there are hashes with fields that expire."""
-    values = (
-        value
-        for db in keyspace.databases
-        if any(kind.has_field_times for kind in _types_in(db))
-        for value in db.values.values()
-    )
+    """The RDB version for the header. Looks at all values of the databases with `had_field_times`."""
+    values = (value for db in keyspace.databases if db.had_field_times for value in db.values.values())
     return file_version(values, has_functions=has_functions)
-
-
-def _types_in(db: Database) -> set[type[Value]]:
-    return set(map(type, db.values.values()))
 
 
 class RdbSnapshot:
@@ -111,7 +101,7 @@ class RdbSnapshot:
     """
 
     def __init__(self, keyspace: Keyspace, options: RdbOptions) -> None:
-        """Copy the tables of all databases, but not the values in them. O(keys), in fast C code."""
+        """Freeze the tables of all databases, as `Snapshot` does."""
         self._form = form = _RdbForm(keyspace, options)
         self._snapshot = Snapshot(keyspace, form)
         self.keys_total = self._snapshot.keys_total

@@ -239,7 +239,7 @@ class IncomingData:
             slotted=keyspace.slotted,
             database_class=type(keyspace.databases[0]),
         )
-        fresh.limits = keyspace.limits
+        fresh.limits, fresh.chores = keyspace.limits, keyspace.chores
         fresh.now_ms, fresh.lru_clock = keyspace.now_ms, keyspace.lru_clock
         fresh.is_lfu = keyspace.is_lfu
         self._fresh = fresh
