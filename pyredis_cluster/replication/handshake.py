@@ -16,11 +16,12 @@ Source: `syncWithMaster` of Redis 7.2.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import Final
 
 from pyredis_cluster.protocol.command_stream import encode_request
+from pyredis_cluster.records import record
 
 ID_CHARACTERS: Final = 40
 NO_OFFSET: Final = -1
@@ -54,7 +55,7 @@ class Verdict(Enum):
     FAILED = "failed"
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class Introduction:
     """What a replica sends about itself. `auth` are the arguments of AUTH, empty if no password is needed."""
 
@@ -79,7 +80,7 @@ class Introduction:
         return requests
 
 
-@dataclass
+@record()
 class Step:
     """The reaction to a reply: bytes to send, log lines, and the verdict after the last reply."""
 

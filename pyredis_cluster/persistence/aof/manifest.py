@@ -14,10 +14,11 @@ Source: getAofManifestAsString, aofLoadManifestFromFile of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Final, Literal
 
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
+from pyredis_cluster.records import record
 
 Kind = Literal["b", "h", "i"]
 
@@ -40,7 +41,7 @@ class ManifestError(Exception):
         self.line = line
 
 
-@dataclass(frozen=True)
+@record(frozen=True)
 class AofFile:
     """One file of an AOF. `name` is its name without the directory."""
 
@@ -56,7 +57,7 @@ class AofFile:
         return b"file %b seq %d type %b\n" % (name, self.sequence, self.kind.encode())
 
 
-@dataclass
+@record()
 class Manifest:
     """The files of one AOF. Sequence numbers are never reused."""
 
