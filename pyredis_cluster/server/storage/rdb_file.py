@@ -48,6 +48,8 @@ class RdbFile:
         self._syncs_early = syncs_early
         self._waits = waits
         self._file: File | None = None
+        self._may_exist = False
+        """Whether the temporary file may exist. It covers the moments before and after the file is open."""
         self._unsynced_bytes = 0
         self._sync_error: OSError | None = None
 
@@ -117,16 +119,19 @@ class RdbFile:
         file.sync_soon(synced)
 
     def discard(self) -> None:
-        """Remove the temporary file, unless it was renamed already."""
-        if self._file is not None:
-            self._close()
+        """Remove the temporary file, unless it was renamed already. A signal handler may call this."""
+        self._close()
+        if self._may_exist:
+            self._may_exist = False
             with contextlib.suppress(OSError):
                 self._disk.remove(self._temporary_path)
 
     def _open(self) -> File:
+        self._may_exist = True
         try:
             self._file = self._disk.create(self._temporary_path)
         except OSError as error:
+            self._may_exist = False
             self._log.warning(
                 f"Failed opening the temp RDB file {self._temporary_name} (in server root dir "
                 f"{self._directory}) for saving: {error.strerror}"
@@ -152,9 +157,9 @@ class RdbFile:
                 f"Error moving temp DB file {self._temporary_name} on the final destination {self._name} "
                 f"(in server root dir {self._directory}): {error.strerror}"
             )
-            with contextlib.suppress(OSError):
-                self._disk.remove(self._temporary_path)
+            self.discard()
             raise
+        self._may_exist = False
 
     def _log_directory(self, error: OSError) -> None:
         self._log.warning(f"Failed to fsync directory while saving DB: {error.strerror}")

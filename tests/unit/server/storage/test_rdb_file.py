@@ -137,3 +137,22 @@ async def test_directory_that_is_gone(bench: Bench) -> None:
     with pytest.raises(FileNotFoundError):
         file.write(b"x")
     assert b"Failed opening the temp RDB file temp.rdb (in server root dir /gone)" in bench.lines[-1]
+
+
+@pytest.mark.parametrize("moment", ["after create", "before replace"])
+async def test_a_signal_leaves_no_file_that_is_not_open(bench, moment, monkeypatch):
+    file = bench.file(waits=True)
+    name = moment.split()[1]
+    operation = getattr(bench.disk, name)
+
+    def interrupted(*paths):
+        if moment == "after create":
+            operation(*paths)
+        assert bench.disk.exists("/temp.rdb")
+        file.discard()
+        raise SystemExit
+
+    monkeypatch.setattr(bench.disk, name, interrupted)
+    with pytest.raises(SystemExit):
+        file.commit()
+    assert not bench.disk.exists("/temp.rdb")
