@@ -247,7 +247,7 @@ def dryrun(call: Call, argv: list[bytes]) -> Reply:
     complexity="O(N) with N being the number of entries shown.",
     syntax="operation=[count:integer | RESET]",
     summary="Shows the latest refused requests and logins.",
-    history=(("7.2.0", "Entries have an id, and the times when they were made and changed."),),
+    history=(("7.2.0", "Entries have an id, a creation time and an update time."),),
 )
 def log(call: Call, argv: list[bytes]) -> Reply:
     """ACL LOG [count | RESET]

@@ -101,8 +101,8 @@ def _type_filter(name: bytes) -> ClientFilter:
     history=(
         ("2.8.12", "Clients can be chosen by several filters."),
         ("2.8.12", "`ID` is a filter."),
-        ("3.2.0", "`TYPE` knows `master`."),
-        ("5.0.0", "`TYPE` knows `replica`, which is `slave` under another name."),
+        ("3.2.0", "`TYPE` accepts `master`."),
+        ("5.0.0", "`TYPE` accepts `replica`, another name for `slave`."),
         ("6.2.0", "`LADDR` is a filter."),
     ),
 )
@@ -241,7 +241,7 @@ def client_unblock(call: Call, argv: list[bytes]) -> Reply:
     since="3.0.0",
     syntax="timeout:integer [WRITE | ALL]@6.2.0",
     summary="Pauses the requests of all clients.",
-    history=(("6.2.0", "`WRITE` has only those wait that write."),),
+    history=(("6.2.0", "Added `WRITE`, which pauses only commands that write."),),
 )
 def client_pause(call: Call, argv: list[bytes]) -> Reply:
     """CLIENT PAUSE timeout [WRITE | ALL]

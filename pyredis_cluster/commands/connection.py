@@ -71,7 +71,7 @@ def auth(call: Call, argv: list[bytes]) -> Reply:
     since="6.0.0",
     syntax="arguments=[protover [AUTH username password] [SETNAME clientname]]",
     summary="Selects the protocol version, and returns information about the server.",
-    history=(("6.2.0", "Without arguments it tells about the connection as it is."),),
+    history=(("6.2.0", "The protocol version is optional."),),
 )
 def hello(call: Call, argv: list[bytes]) -> Reply:
     """HELLO [protover [AUTH username password] [SETNAME clientname]]

@@ -52,7 +52,6 @@ _NOT_HERE = frozenset(
         "leak",
         "mallctl",
         "mallctl-str",
-        "reload",
         "restart",
         "stringmatch-test",
     }

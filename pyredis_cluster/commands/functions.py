@@ -255,7 +255,7 @@ def function_flush(call: Call, argv: list[bytes]) -> Reply:
     flags=NOSCRIPT | ALLOW_BUSY,
     since="7.0.0",
     tips=("request_policy:all_shards", "response_policy:one_succeeded"),
-    summary="Ends the function that runs, unless it has written.",
+    summary="Stops the running function, unless it has changed data.",
 )
 def function_kill(call: Call, argv: list[bytes]) -> Reply:
     """FUNCTION KILL
@@ -272,7 +272,7 @@ def function_kill(call: Call, argv: list[bytes]) -> Reply:
     flags=NOSCRIPT | ALLOW_BUSY,
     since="7.0.0",
     tips=("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),
-    summary="Tells which function runs, and how many there are.",
+    summary="Shows the running function and the number of functions.",
 )
 def function_stats(call: Call, argv: list[bytes]) -> Reply:
     """FUNCTION STATS

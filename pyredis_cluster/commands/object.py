@@ -26,7 +26,7 @@ _IS_NOT_LFU = CommandError(
 _KEY = KeyRange(2, flags=RO)
 _TIPS = ("nondeterministic_output",)
 
-generic.container("OBJECT", since="2.2.3", summary="Tells how values are held.")
+generic.container("OBJECT", since="2.2.3", summary="A container for commands about the internals of values.")
 generic.before(
     "7.0.0",
     "OBJECT",

@@ -156,7 +156,7 @@ def eval_(call: Call, argv: list[bytes]) -> Reply:
     since="2.6.0",
     complexity="Depends on the script that is executed.",
     syntax="sha1 numkeys:integer [key ...] [arg ...]",
-    summary="Runs a Lua script that the server knows, by the SHA1 of its source.",
+    summary="Runs a cached Lua script, given by the SHA1 of its source.",
 )
 def evalsha(call: Call, argv: list[bytes]) -> Reply:
     """EVALSHA sha1 numkeys [key ...] [arg ...]
@@ -206,7 +206,7 @@ def eval_ro(call: Call, argv: list[bytes]) -> Reply:
     since="7.0.0",
     complexity="Depends on the script that is executed.",
     syntax="sha1 numkeys:integer [key ...] [arg ...]",
-    summary="Runs a Lua script that the server knows, and that may only read.",
+    summary="Runs a cached Lua script that may only read.",
 )
 def evalsha_ro(call: Call, argv: list[bytes]) -> Reply:
     """EVALSHA_RO sha1 numkeys [key ...] [arg ...]
@@ -217,7 +217,7 @@ def evalsha_ro(call: Call, argv: list[bytes]) -> Reply:
     return _evalsha(call, argv, is_read_only=True)
 
 
-scripting.container("SCRIPT", since="2.6.0", summary="Manages the scripts that the server knows.")
+scripting.container("SCRIPT", since="2.6.0", summary="A container for commands about the script cache.")
 scripting.before(
     "7.0.0", "SCRIPT", adds=NOSCRIPT | MAY_REPLICATE, categories=Category.SCRIPTING | Category.SLOW
 )
@@ -230,7 +230,7 @@ scripting.before(
     since="3.2.0",
     complexity="O(1)",
     syntax="mode=<YES | SYNC | NO>",
-    summary="Has the client's next scripts run in the debugger.",
+    summary="Turns the debugger on or off for this client's scripts.",
 )
 def script_debug(call: Call, argv: list[bytes]) -> Reply:
     """SCRIPT DEBUG YES | SYNC | NO
@@ -259,7 +259,7 @@ def script_debug(call: Call, argv: list[bytes]) -> Reply:
     tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
     complexity="O(N) with N being the length in bytes of the script body.",
     syntax="script",
-    summary="Has the server know a script, without running it.",
+    summary="Adds a script to the script cache, without running it.",
 )
 def script_load(call: Call, argv: list[bytes]) -> Reply:
     """SCRIPT LOAD script
@@ -278,7 +278,7 @@ def script_load(call: Call, argv: list[bytes]) -> Reply:
     complexity="O(N) with N being the number of scripts to check (so checking a single script is an O(1) "
     "operation).",
     syntax="sha1 [sha1 ...]",
-    summary="Tells which scripts the server knows.",
+    summary="Returns whether scripts are in the script cache.",
 )
 def script_exists(call: Call, argv: list[bytes]) -> Reply:
     """SCRIPT EXISTS sha1 [sha1 ...]
@@ -297,7 +297,7 @@ def script_exists(call: Call, argv: list[bytes]) -> Reply:
     tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
     complexity="O(N) with N being the number of scripts in cache",
     syntax="flush-type=[ASYNC | SYNC]@6.2.0",
-    summary="Forgets all scripts.",
+    summary="Empties the script cache.",
     history=(("6.2.0", "Added the `ASYNC` and `SYNC` flushing mode modifiers."),),
 )
 def script_flush(call: Call, argv: list[bytes]) -> Reply:
@@ -317,7 +317,7 @@ def script_flush(call: Call, argv: list[bytes]) -> Reply:
     flags=NOSCRIPT | ALLOW_BUSY,
     since="2.6.0",
     tips=("request_policy:all_shards", "response_policy:one_succeeded"),
-    summary="Ends the script that runs, unless it has written.",
+    summary="Stops the running script, unless it has changed data.",
 )
 def script_kill(call: Call, argv: list[bytes]) -> Reply:
     """SCRIPT KILL

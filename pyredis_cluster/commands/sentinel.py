@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.reply import Reply
 
 sentinel = Group("sentinel")
 sentinel.container(
-    "SENTINEL", flags=ADMIN, since="2.8.4", summary="A container for commands about what a sentinel does."
+    "SENTINEL", flags=ADMIN, since="2.8.4", summary="A container for the commands of a sentinel."
 )
 
 

@@ -56,7 +56,7 @@ def _group_of(stream: Stream | None, argv: list[bytes]) -> tuple[Stream, StreamG
         "key group:string filters=[[IDLE min-idle-time:integer]@6.2.0 start:string end:string count "
         "[consumer:string]]"
     ),
-    summary="Returns what is pending in a consumer group: a summary, or entry by entry.",
+    summary="Returns the pending entries of a consumer group, or a summary of them.",
     complexity=(
         "O(N) with N being the number of elements returned, so asking for a small fixed number of entries "
         "per call is O(1). O(M), where M is the total number of entries scanned when used with the IDLE "
@@ -245,7 +245,7 @@ def _claimed(stream: Stream, entry_id: StreamId, *, returns_id: bool) -> Reply:
     since="6.2.0",
     tips=("nondeterministic_output",),
     syntax="key group:string consumer:string min-idle-time:string start:string [COUNT count] [JUSTID]",
-    summary="Gives pending entries that nobody has looked after for a while to another consumer.",
+    summary="Gives pending entries that have been idle for a while to another consumer.",
     complexity="O(1) if COUNT is small.",
     history=(
         (

@@ -99,7 +99,7 @@ def _options(argv: list[bytes], *, may_make_stream: bool) -> tuple[bool, int | N
     keys=KeyRange(2, flags=RW | INSERT),
     since="5.0.0",
     syntax="key group:string id-selector=<id:string | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]",
-    summary="Makes a consumer group.",
+    summary="Creates a consumer group.",
     history=(("7.0.0", "Added the `entries_read` named argument."),),
 )
 def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
@@ -135,7 +135,7 @@ def xgroup_create(call: Call, argv: list[bytes]) -> Reply:
     keys=KeyRange(2, flags=RW | UPDATE),
     since="5.0.0",
     syntax="key group:string id-selector=<id:string | $> [ENTRIESREAD entriesread~entries-read:integer]",
-    summary="Sets the entry after which a consumer group goes on.",
+    summary="Sets the last delivered id of a consumer group.",
     history=(("7.0.0", "Added the optional `entries_read` argument."),),
 )
 def xgroup_setid(call: Call, argv: list[bytes]) -> Reply:

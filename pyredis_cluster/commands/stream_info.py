@@ -24,7 +24,7 @@ Lag = Callable[[Stream, StreamGroup], int | None]
 _KEY = KeyRange(2, flags=RO | ACCESS)
 _DEFAULT_COUNT = 10
 
-streams.container("XINFO", since="5.0.0", summary="Tells what streams consist of.")
+streams.container("XINFO", since="5.0.0", summary="A container for commands that describe streams.")
 streams.before(
     "7.0.0",
     "XINFO",

@@ -70,7 +70,7 @@ def _key_positions(argv: list[bytes]) -> list[int]:
     keys=_KEYS,
     since="5.0.0",
     syntax=READ_SYNTAX.format(""),
-    summary="Returns the entries of streams that come after given ids; waits for some.",
+    summary="Returns the entries of streams that come after given ids, and can wait for them.",
     complexity="",
 )
 def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
@@ -131,7 +131,7 @@ def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
     syntax="(group-block=GROUP group:string consumer:string) " + READ_SYNTAX.format("[NOACK] "),
     summary=(
         "Returns entries of streams to a consumer of a group: new ones, or those that it has not "
-        "acknowledged; waits for some."
+        "acknowledged. Can wait for new ones."
     ),
     complexity=(
         "For each stream mentioned: O(M) with M being the number of elements returned. If M is constant "

@@ -53,7 +53,7 @@ TRIMMING = "strategy=<MAXLEN | MINID@6.2.0> operator=[= | ~] threshold:string [L
     since="5.0.0",
     tips=("nondeterministic_output",),
     syntax=f"key [NOMKSTREAM@6.2.0] trim=[{TRIMMING}] id-selector=<* | id> field value [field value ...]",
-    summary="Adds an entry at the end of a stream; a missing stream is made.",
+    summary="Adds an entry at the end of a stream, which is created if it does not exist.",
     complexity=(
         "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted."
     ),
@@ -353,7 +353,7 @@ def _range(call: Call, argv: list[bytes], start_text: bytes, end_text: bytes, *,
         "key last-id:string [ENTRIESADDED entries-added:integer]@7.0.0 "
         "[MAXDELETEDID max-deleted-id:string]@7.0.0"
     ),
-    summary="Sets what replicas have to know of a stream beside its entries.",
+    summary="Sets the last id and the counters of a stream; used by replication.",
     history=(("7.0.0", "Added the `entries_added` and `max_deleted_entry_id` arguments."),),
 )
 def xsetid(call: Call, argv: list[bytes]) -> Reply:
