@@ -25,7 +25,7 @@ def record(*, frozen: bool = False) -> Callable[[type[_T]], type[_T]]:
 
     def define(declared: type[_T]) -> type[_T]:
         assert not hasattr(declared, "__post_init__")
-        # `dataclass` would make a missing docstring from the signature, which takes long, too.
+        # Without a docstring, `dataclass` would generate one from the class's signature, which is slow.
         declared.__doc__ = declared.__doc__ or declared.__name__
         made = dataclass(slots=True, init=False, eq=False, repr=False)(declared)
 

@@ -1,4 +1,4 @@
-"""Checks and describes `user` lines of redis.conf without a server."""
+"""Validates the `user` lines of redis.conf, and builds ACL users from them, without a running server."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ class Statistics:
     loop_busy_ns: int = 0
     """The time in which the event loop was at work, and did not wait for events."""
     loop_commands_ns: int = 0
-    """The time that commands took."""
+    """The total time spent in commands during all iterations of the event loop."""
     loop_cron_ns: int = 0
     """The time that the periodic tasks of this server took."""
     loop_longest_cycle_ns: int = 0

@@ -66,9 +66,9 @@ def common_subsequence(left: bytes, right: bytes) -> tuple[bytes, list[Match]]:
 
 
 def _rows(left: bytes, right: bytes) -> Iterator[int]:
-    """The rows of the table of lengths, one for each prefix of `left`, including the empty one.
+    """The lengths of longest common subsequences, as a row for each prefix of `left`, even the empty one.
 
-    Each row is an integer with one bit for each byte of `right`.
+    A row is an integer. Its bit j is 0 if adding `right[j]` to `right[:j]` makes the subsequence longer.
     """
     places: dict[int, int] = {}
     for index, byte in enumerate(right):

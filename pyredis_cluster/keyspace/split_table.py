@@ -18,10 +18,13 @@ from pyredis_cluster.keyspace.chores import freeing
 
 V = TypeVar("V")
 
-SPLIT_AT: Final = 43_000
-"""A little less than 43,690 keys, at which Python would enlarge the dict."""
+SPLIT_AT: Final = 87_000
+"""A little less than 87,381 keys, at which Python would enlarge the dict."""
 PARTS: Final = 1021
-"""A prime, so that the keys of one part differ in the low bits of their hashes, which a dict uses itself."""
+"""The number of small dicts. A key belongs to number `hash(key) % PARTS`.
+
+It is a prime. With a power of two, all keys of a dict would share the low bits of their hashes, and collide.
+"""
 
 _REQUIRED: Final[Any] = object()
 

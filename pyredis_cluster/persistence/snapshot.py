@@ -115,7 +115,7 @@ class Snapshot:
     """
 
     def __init__(self, keyspace: Keyspace, form: Format, *, slots: Sequence[int] | None = None) -> None:
-        """Freeze the tables of all databases, but not the values. O(keys) in C code, unless they are split.
+        """Copy the tables of all databases, but not the values. O(keys) in C code, unless they are split.
 
         With `slots`, the snapshot only has the keys of these slots.
         """

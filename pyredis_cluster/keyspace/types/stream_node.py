@@ -93,7 +93,10 @@ class StreamNode:
         self._width = 2 * len(master_fields)
         """The number of fields and values of each entry. Used only while `_ends` is None."""
         self._open_width = self._width
-        """Equal to `_width` while entries can be appended and all have the same number of fields; else -1."""
+        """The number of fields and values with which an entry can be appended without `_prepare_for`.
+
+        -1 if every entry needs that call: the node is packed, or its entries differ in length.
+        """
         self._ends: list[int] | None = None
         """The end of each entry in `_parts`. None if all entries have the same number of fields."""
         self._packed: bytes | None = None

@@ -101,7 +101,7 @@ class RdbSnapshot:
     """
 
     def __init__(self, keyspace: Keyspace, options: RdbOptions) -> None:
-        """Freeze the tables of all databases, as `Snapshot` does."""
+        """Begin the snapshot: record which keys and values the databases have now."""
         self._form = form = _RdbForm(keyspace, options)
         self._snapshot = Snapshot(keyspace, form)
         self.keys_total = self._snapshot.keys_total
