@@ -231,7 +231,9 @@ class ServerState:
         for name in ("slowlog-log-slower-than", "latency-monitor-threshold"):
             config.on_change(name, self._renew_slow_threshold)
         self._renew_slow_threshold()
-        self.expiry = ExpiryCycle(self.keyspace, clock.monotonic_ns)
+        self.expiry = ExpiryCycle(
+            self.keyspace, clock.monotonic_ns, lambda ms: self.latency.note(b"expire-cycle", ms)
+        )
         self.local_expiry = LocalExpiry(self)
         self.eviction = Eviction(self)
         self.valkey = _valkey_state(self)
@@ -510,10 +512,7 @@ class ServerState:
         """Remove expired keys and fields of hashes. Must be called `hz` times per second."""
         keyspace = self.keyspace
         if keyspace.active_expire_enabled and keyspace.expires_on_access and not keyspace.expiry_paused:
-            expiry = self.expiry
-            before_ns = expiry.elapsed_ns
-            expiry.run(self.expiry_budget_ns, self.settle_alone)
-            self.latency.note(b"expire-cycle", (expiry.elapsed_ns - before_ns) // 1_000_000)
+            self.expiry.run(self.expiry_budget_ns, self.settle_alone)
         elif keyspace.active_expire_enabled and self.local_expiry:
             self.local_expiry.expire_due()
         self.eviction.refresh()

@@ -28,7 +28,14 @@ class ExpiryCycle:
     average over many cycles.
     """
 
-    def __init__(self, keyspace: Keyspace, monotonic_ns: Callable[[], int]) -> None:
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        monotonic_ns: Callable[[], int],
+        note_latency: Callable[[int], None] = lambda ms: None,
+    ) -> None:
+        """`note_latency` is called with the milliseconds for which each cycle, or step of one, has run."""
+        self._note_latency = note_latency
         self._keyspace = keyspace
         self._monotonic_ns = monotonic_ns
         self._next_database = 0
@@ -98,7 +105,9 @@ class ExpiryCycle:
                 break
             self._next_database += 1
         self.expired_fields += self._keyspace.expired_fields - fields_before
-        self.elapsed_ns += self._monotonic_ns() - started_ns
+        elapsed_ns = self._monotonic_ns() - started_ns
+        self.elapsed_ns += elapsed_ns
+        self._note_latency(elapsed_ns // 1_000_000)
         return is_done
 
     def _count_cycle(self, *, is_done: bool) -> None:

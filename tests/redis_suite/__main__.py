@@ -49,10 +49,14 @@ def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) ->
 
 def report(result: Result) -> bool:
     """Print the result of a file. Returns whether the failed tests are those that exceptions.txt has."""
-    known = {one.test for one in read_exceptions() if one.file == result.file}
+    known = {one.test: one for one in read_exceptions() if one.file == result.file}
     unexpected = {test: text for test, text in result.failed.items() if test not in known}
     # Some files play a test twice. If it failed once, exceptions.txt still needs it.
-    needless = known.intersection(result.passed).difference(result.failed)
+    needless = [
+        test
+        for test in result.passed
+        if test in known and not known[test].may_pass and test not in result.failed
+    ]
     expected_count = len(result.failed) - len(unexpected)
     click.echo(
         f"{result.file}: {len(result.passed)} passed, {expected_count} failed as known, "

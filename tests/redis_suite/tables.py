@@ -16,6 +16,11 @@ class Known:
     test: str
     reason: str
 
+    @property
+    def may_pass(self):
+        """Whether the test passes on some machines."""
+        return self.reason.startswith("Depends on speed:")
+
 
 def read_selection():
     """The files in ``selection.txt``."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import itertools
 import weakref
 
 import pytest
@@ -90,6 +91,18 @@ async def test_an_expiry_cycle_goes_on_in_steps_unless_clients_are_paused(is_pau
         state.keyspace.expiry_paused = is_paused
         await until(lambda: state.expiry.time_cap_reached_count or not db.values)
         assert len(db.values) == (left if is_paused else 0)
+
+
+async def test_a_slow_later_step_of_an_expiry_cycle_is_a_latency_event():
+    async with serving(latency_monitor_threshold=500) as server:
+        server.pause_cron(True)
+        db = filled(server, expire_ms=1)
+        state = server.state
+        state.expiry.run(10**12, state.settle_alone)
+        assert db.values
+        assert not state.latency.events
+        state.expiry._monotonic_ns = itertools.count(0, 10**9).__next__
+        await until(lambda: b"expire-cycle" in state.latency.events)
 
 
 async def test_a_scan_goes_on_after_the_first_random_pick():
