@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _LONG_NS = 2_000_000
-_SURVIVALS = 5
+_SURVIVALS = 3
 """The third value of `gc.set_threshold`: how many collections of generation 1 precede a full collection.
 
 With Python's default of 10, more new objects would accumulate, and each full collection would take longer.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from heapq import heapify, heappush
+from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from pyredis_cluster.config.events import (
@@ -326,8 +327,9 @@ class Database:
             return
         self.deadlines = []
         chores.table_created()
-        chores.add(refilling(self.deadlines, dicts_of(self.expires)))
-        chores.add(freeing(outdated))
+        # One after the other: if as many objects were freed as created, Python would start no garbage
+        # collection, and the new entries would all wait for a long one.
+        chores.add(chain(refilling(self.deadlines, dicts_of(self.expires)), freeing(outdated)))
 
     def remove_expire(self, key: bytes) -> bool:
         """Remove the expiry time of `key`. Returns whether it had one. O(1)."""

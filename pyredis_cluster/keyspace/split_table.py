@@ -115,6 +115,12 @@ class SplitTable(MutableMapping[bytes, V]):
         """Stop keeping the old values for the result of `freeze`, which is invalid from now on."""
         self._frozen = None
 
+    def freeing(self) -> Iterator[None]:
+        """Free the memory of a table that is no longer used, yielding after each step."""
+        # Emptying the parts gives the shortest steps. But a frozen content still reads them.
+        parts = freeing(*self.parts) if self._frozen is None else _dropping(self.parts)
+        return chain(freeing(self.first), parts)
+
 
 KeyTable: TypeAlias = dict[bytes, V] | SplitTable[V]
 
@@ -198,14 +204,10 @@ def dicts_of(table: KeyTable[V]) -> list[dict[bytes, V]]:
     return [table] if isinstance(table, dict) else [table.first, *table.parts]
 
 
-def freeing_tables(tables: Iterable[KeyTable[Any]]) -> Iterator[None]:
+def freeing_tables(tables: Iterable[KeyTable[Any] | FrozenTable[Any]]) -> Iterator[None]:
     """Free the memory of tables that are no longer used, yielding after each step."""
     for table in tables:
-        if isinstance(table, dict):
-            yield from freeing(table)
-        else:
-            # Do not empty the other parts, because a `FrozenTable` may still read them.
-            yield from chain(freeing(table.first), _dropping(table.parts))
+        yield from freeing(table) if isinstance(table, dict) else table.freeing()
 
 
 def _dropping(parts: list[Any]) -> Iterator[None]:

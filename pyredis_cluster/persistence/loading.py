@@ -121,7 +121,9 @@ class KeyspaceSink:
         self._slot_keys = self._database.slot_keys
 
     def resize(self, keys: int, expires: int) -> None:
-        """Ignore the expected numbers of keys, since dicts grow by themselves."""
+        """Split the table before the first key if very many are expected, which makes adding them faster."""
+        if keys > 2 * SPLIT_AT:
+            self._split_at = self.keys_loaded
 
     def entry(
         self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None

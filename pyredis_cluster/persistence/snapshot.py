@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Final, Protocol, cast
 
-from pyredis_cluster.keyspace.chores import MANY_KEYS, Chores, freeing
+from pyredis_cluster.keyspace.chores import MANY_KEYS, Chores
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
-from pyredis_cluster.keyspace.split_table import FrozenTable, KeyTable, V
+from pyredis_cluster.keyspace.split_table import FrozenTable, KeyTable, V, freeing_tables
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 
@@ -77,7 +77,7 @@ class _Frozen:
             if isinstance(table, FrozenTable):
                 table.thaw()
             if chores is not None and len(table) >= MANY_KEYS:
-                chores.add(freeing(table) if isinstance(table, dict) else table.freeing())
+                chores.add(freeing_tables([table]))
 
 
 class _Large:

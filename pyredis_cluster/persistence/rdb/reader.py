@@ -25,7 +25,7 @@ from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.crc64 import crc64
 from pyredis_cluster.persistence.rdb.errors import EmptyValueError, short_read
 from pyredis_cluster.persistence.rdb.errors import RdbError as RdbError
-from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS, read_length, read_string
+from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS, read_compressed, read_length, read_string
 from pyredis_cluster.persistence.rdb.values import load_value, module_name
 
 if TYPE_CHECKING:
@@ -268,6 +268,8 @@ class RdbReader:
                         begin = position + 2
                         position = begin + ((head & 63) << 8 | window[position + 1])
                         data = window[begin:position]
+                    elif head == 0xC3:
+                        data, position = read_compressed(window, position)
                     elif head == 0xC2:
                         begin = position + 1
                         position += 5

@@ -64,8 +64,10 @@ def read_string(data: bytes, position: int) -> tuple[bytes, int]:
     elif head < 128:
         start = position + 2
         end = start + ((head & 63) << 8 | data[position + 1])
+    elif head == ENCODED_LZF:
+        return read_compressed(data, position)
     elif head >= ENCODED_INT8:
-        return _read_encoded(data, position, head)
+        return _read_integer(data, position, head)
     else:
         length, start = read_length(data, position)
         end = start + length
@@ -74,7 +76,7 @@ def read_string(data: bytes, position: int) -> tuple[bytes, int]:
     return data[start:end], end
 
 
-def _read_encoded(data: bytes, position: int, head: int) -> tuple[bytes, int]:
+def _read_integer(data: bytes, position: int, head: int) -> tuple[bytes, int]:
     if head == ENCODED_INT8:
         return SMALL_INTEGERS[data[position + 1]], position + 2
     if head <= ENCODED_INT32:
@@ -82,8 +84,11 @@ def _read_encoded(data: bytes, position: int, head: int) -> tuple[bytes, int]:
         if end > len(data):
             raise short_read(position)
         return b"%d" % (_unpack_int16 if head == ENCODED_INT16 else _unpack_int32)(data, position + 1)[0], end
-    if head != ENCODED_LZF:
-        raise RdbError(f"Unknown RDB string encoding type {head & 63}", position)
+    raise RdbError(f"Unknown RDB string encoding type {head & 63}", position)
+
+
+def read_compressed(data: bytes, position: int) -> tuple[bytes, int]:
+    """Read a string that begins with the byte ENCODED_LZF. Raises RdbError, IndexError."""
     packed_length = data[position + 1]
     length = data[position + 2]
     start = position + 3
@@ -122,9 +127,13 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
             append(b"%d" % _unpack_int32(data, position + 1)[0])
             position += 5
             continue
-        elif head >= ENCODED_INT8:
-            string, position = _read_encoded(data, position, head)
-            append(string)
+        elif head == ENCODED_INT16 and position + 3 <= size:
+            append(b"%d" % _unpack_int16(data, position + 1)[0])
+            position += 3
+            continue
+        elif head == ENCODED_INT8:
+            append(SMALL_INTEGERS[data[position + 1]])
+            position += 2
             continue
         else:
             string, position = read_string(data, position)

@@ -68,6 +68,6 @@ def test_a_queue_does_not_grow_without_bound() -> None:
     for number in range(100, 10_000):
         index.add(b"%d" % number)
         index.discard(b"%d" % (number - 100))
-    assert index._walk is not None
-    assert len(index._walk.elements) < 400
+    assert index.walk is not None
+    assert len(index.walk.elements) < 400
     assert len(walk(index, 10)) == 100
