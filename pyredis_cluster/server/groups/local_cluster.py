@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _POLL_S = 0.005
+_FIRST_POLLS_S = (0, 0, 0, 0.001, 0.001, 0.001, 0.002)
+"""The first pauses between two checks. A small cluster only needs a few iterations of the event loop."""
 _ANNOUNCE_S = 1.0
 
 
@@ -128,5 +130,6 @@ class LocalCluster:
 
 async def _until(holds: Callable[[], bool]) -> None:
     # Poll, because the nodes have no event that could be awaited.
+    pauses_s = iter(_FIRST_POLLS_S)
     while not holds():  # noqa: ASYNC110
-        await asyncio.sleep(_POLL_S)
+        await asyncio.sleep(next(pauses_s, _POLL_S))
