@@ -11,7 +11,7 @@ from typing import Final, TypeAlias
 
 Operand: TypeAlias = "float | bytes | tuple[Operand, ...] | None"
 
-_STRING: Final = rb'"((?:[^"\\]|\\.)*+)"'
+_STRING: Final = rb'"((?:[^"\\]|\\.)*)"'
 _NAME: Final = re.compile(rb"\s*([{,])\s*" + _STRING + rb"\s*:\s*", re.DOTALL)
 _SCALAR: Final = re.compile(_STRING + rb"|([-+.\deE]+)|(true|false|null)(?![^\s,\]}])", re.DOTALL)
 _NESTING: Final = re.compile(_STRING + rb'|[][{}"]', re.DOTALL)

@@ -17,7 +17,8 @@ from pyredis_cluster.keyspace.vectors.operators import BASIC_OPERATORS, OPERATOR
 _SPACE: Final = re.compile(rb"\s*")
 _FIELD: Final = re.compile(rb"\.\s*([-\w]*)")
 _NUMBER: Final = re.compile(rb"[-\d][\d.eE]*")
-_STRING: Final = re.compile(rb"""(["'])((?:\\.|(?!\1).)*+)(\1)?""", re.DOTALL)
+# No possessive `*+` here: before Python 3.11.5, it can swallow the closing quote.
+_STRING: Final = re.compile(rb"""(["'])((?:\\.|(?!\1).)*)(\1)?""", re.DOTALL)
 _SYMBOL: Final = re.compile(b"|".join(map(re.escape, sorted(OPERATORS, key=len, reverse=True))))
 _NEGATIVE: Final = re.compile(rb"-\d")
 _PARENTHESIS: Final = re.compile(rb"[()]")
