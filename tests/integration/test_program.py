@@ -46,6 +46,7 @@ def normalized(text: str, directory: Path) -> list[tuple[str, str, str]]:
     for role, level, message in log_lines(text):
         message = re.sub(r"pid=\d+", "pid=N", message)
         message = re.sub(r"Redis version=[\d.]+", "Redis version=V", message)
+        message = re.sub(r"commit=\w+, modified=\d", "commit=C", message)
         message = re.sub(r"^\d+:signal-handler \(\d+\)", "N:signal-handler (T)", message)
         message = message.replace(str(directory), "DIR")
         if not message.startswith(("WARNING Memory overcommit", "Increased maximum")):
@@ -77,7 +78,7 @@ class TestStartAndEnd:
             pid = process.process.pid
             assert normalized(process.text(), tmp_path) == [
                 ("C", "*", "oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo"),
-                ("C", "*", "Redis version=V, bits=64, commit=00000000, modified=0, pid=N, just started"),
+                ("C", "*", "Redis version=V, bits=64, commit=C, pid=N, just started"),
                 ("C", "*", "Configuration loaded"),
                 ("M", "*", f"monotonic clock: {monotonic_clock()}"),
                 ("M", "*", f"Running mode=standalone, port={port}."),

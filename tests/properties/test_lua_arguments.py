@@ -44,7 +44,8 @@ OTHERS = [
 ]  # fmt: skip
 ARGUMENTS = [*OTHERS, *VALUES, *map(", ".join, itertools.product(VALUES, repeat=2))]
 
-_varies = re.compile(rb"0x[0-9a-f]+|[0-9a-f]{40}")
+# An address has another length in each build, and so has the string that shows it.
+_varies = re.compile(rb"^\$\d+(?=\r\n\w+: 0x)|0x[0-9a-f]+|[0-9a-f]{40}")
 
 
 def test_functions_with_any_arguments(started: Servers) -> None:
