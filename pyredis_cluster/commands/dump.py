@@ -142,14 +142,13 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
         check_crc=call.server.debug.checks_checksums and not is_unchecked,
         log=call.server.host.log.verbose,
     )
-    old = db.discard_replaced(key) if options.may_replace else None
     when_ms = ttl_ms if options.is_absolute or not ttl_ms else min(ttl_ms + call.now_ms, INT64_MAX)
     if when_ms and when_ms <= call.now_ms and keyspace.expires_on_access:
-        if old is not None:
+        if options.may_replace and db.discard_replaced(key) is not None:
             db.changed(key, NOTIFY_GENERIC, b"del")
             call.propagate(deletion(lazily=keyspace.lazy_free.server_del), key)
         return OK
-    db.add(key, value)
+    old = db.add_replacing(key, value)
     if when_ms:
         db.set_expire(key, when_ms)
         if not options.is_absolute and keyspace.propagate is not None:

@@ -189,8 +189,7 @@ def _rename(call: Call, argv: list[bytes], value: Value) -> None:
     source, destination = argv[1], argv[2]
     when_ms = db.expires.get(source)
     db.peek(destination)
-    old = db.discard_replaced(destination)
-    db.add(destination, value)
+    old = db.add_replacing(destination, value)
     if when_ms is not None:
         db.set_expire(destination, when_ms)
     db.discard(source)
@@ -285,9 +284,7 @@ def copy(call: Call, argv: list[bytes]) -> Reply:
         return 0
     if value.is_vector_set:
         raise _CANNOT_COPY
-    if old is not None:
-        target.discard_replaced(destination)
-    target.add(destination, value.copy())
+    target.add_replacing(destination, value.copy())
     when_ms = db.expires.get(source)
     if when_ms is not None:
         target.set_expire(destination, when_ms)

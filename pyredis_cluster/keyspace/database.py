@@ -249,6 +249,26 @@ class Database:
         if self.keyspace.observer is not None:
             self.keyspace.observer(self, key, NOTIFY_NEW, b"new")
 
+    def add_replacing(self, key: bytes, value: Value) -> Value | None:
+        """Add `key` as a new key, even if it exists (RENAME, COPY, RESTORE). Returns the old value, or None.
+
+        The effect is that of `discard_replaced` and `add`, but a running SCAN still returns the key.
+        """
+        old = self.values.get(key)
+        if old is None:
+            self.add(key, value)
+            return None
+        keyspace = self.keyspace
+        self.expires.pop(key, None)
+        if keyspace.ledger is not None:
+            keyspace.ledger.forget(self, key)
+        keyspace.lazy_free.note(old, lazily=keyspace.lazy_free.server_del)
+        value.lru = initial_frequency(keyspace.lru_clock) if keyspace.is_lfu else keyspace.lru_clock
+        self.values[key] = value
+        self.had_field_times |= value.has_field_times
+        self.notify(key, NOTIFY_NEW, b"new")
+        return old
+
     def split_values(self) -> None:
         """Replace the large dict `values` by a `SplitTable`, if this server runs in a dedicated process."""
         if self.keyspace.chores is None or not isinstance(self.values, dict):
@@ -355,7 +375,7 @@ class Database:
         return value
 
     def discard_replaced(self, key: bytes) -> Value | None:
-        """Delete a key that a command overwrites or deletes as a side effect. Returns its value, or None.
+        """Delete a key as a side effect of a command. Returns its value, or None.
 
         With `lazyfree-lazy-server-del`, INFO counts a large value as freed in the background.
         """

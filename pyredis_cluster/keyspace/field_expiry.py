@@ -58,6 +58,14 @@ class TimedDatabase(Database):
         if value.__class__ is TimedHash:
             self.follow(key, value)
 
+    def add_replacing(self, key: bytes, value: Value) -> Value | None:
+        """Add `key` as a new key, even if it exists. Returns the old value, or None."""
+        self.due_ms.pop(key, None)
+        old = super().add_replacing(key, value)
+        if value.__class__ is TimedHash:
+            self.follow(key, value)
+        return old
+
     def discard(self, key: bytes) -> Value | None:
         """Delete `key`, but publish no event and propagate nothing. Returns its value, or None. O(1)."""
         self.due_ms.pop(key, None)

@@ -111,6 +111,38 @@ def test_scan_returns_what_stays_all_the_time(harness: Harness) -> None:
     assert stable <= found
 
 
+@pytest.mark.parametrize("how", ["RENAME", "COPY", "RESTORE", "SET", "SUNIONSTORE"])
+def test_scan_returns_keys_that_are_overwritten_meanwhile(harness: Harness, how: str) -> None:
+    keys = [b"key:%d" % number for number in range(20)]
+    for key in keys:
+        harness.run("SET", key, "old", "EX", "100")
+    cursor, found = harness.run("SCAN 0 COUNT 5")
+    for key in keys:
+        harness.run("SADD source member")
+        arguments = {
+            "RENAME": ("source", key),
+            "COPY": ("source", key, "REPLACE"),
+            "RESTORE": (key, "0", harness.run("DUMP source"), "REPLACE"),
+            "SET": (key, "new"),
+            "SUNIONSTORE": (key, "source"),
+        }
+        harness.run(how, *arguments[how])
+        assert harness.run("TTL", key) == -1
+    assert sorted(found + harness.run("SCAN", cursor, "COUNT", "100")[1]) == sorted(keys)
+
+
+@pytest.mark.parametrize(("write", "scan"), [("HSET k {0} {1}", "HSCAN"), ("ZADD k {1} {0}", "ZSCAN")])
+def test_scan_returns_elements_that_are_changed_meanwhile(harness: Harness, write: str, scan: str) -> None:
+    names = [f"name:{number}" for number in range(600)]
+    for name in names:
+        harness.run(write.format(name, 1))
+    cursor, found = harness.run(scan, "k", "0", "COUNT", "5")
+    for name in names:
+        harness.run(write.format(name, 2))
+    found += harness.run(scan, "k", cursor, "COUNT", "1000")[1]
+    assert sorted(name.decode() for name in found[::2]) == sorted(names)
+
+
 def test_scan_leaves_out_and_removes_expired_keys(harness: Harness) -> None:
     harness.run("SET gone v PX 10")
     harness.run("SET stays v")
