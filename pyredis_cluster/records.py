@@ -20,7 +20,7 @@ def record(*, frozen: bool = False) -> Callable[[type[_T]], type[_T]]:
     """A class decorator with the effect of `dataclass(slots=True, frozen=frozen)`.
 
     All fields must be positional. They are all shown and compared, which is slower than in a dataclass.
-    `__post_init__` is not supported.
+    `__post_init__`, `field(init=False)` and subclasses that are dataclasses are not supported.
     """
 
     def define(declared: type[_T]) -> type[_T]:

@@ -122,11 +122,10 @@ class ExpiryCycle:
         Returns False if time ran out before all were deleted.
         """
         now_ms = self._keyspace.now_ms
-        expires = db.expires
         taken = 0
         while db.deadlines and db.deadlines[0][0] < now_ms:
             when_ms, key = heappop(db.deadlines)
-            if expires.get(key) == when_ms:
+            if db.expires.get(key) == when_ms:
                 db.expire(key)
                 self.expired_keys += 1
                 after_each()

@@ -6,11 +6,16 @@ was split goes on with its cursor: it only misses keys that were added since.
 
 from __future__ import annotations
 
+from typing import Final
+
 from pyredis_cluster.keyspace.chores import Table
 from pyredis_cluster.keyspace.scan_index import Walk
 from pyredis_cluster.keyspace.split_table import PARTS, SplitTable
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.system import Random
+
+_MOST_STEPS: Final = 200
+"""Limits the time that one SCAN spends on skipping removed keys. It may then return no key at all."""
 
 
 class SplitIndex:
@@ -52,22 +57,37 @@ class SplitIndex:
         """The next cursor, and up to `count` keys. Cursor 0 starts a scan, and is returned at its end."""
         found: list[bytes] = []
         if not cursor or cursor > self._first_cursor:
-            position, start = divmod(cursor and cursor - self._first_cursor - 1, PARTS)
-            for number in range(start, PARTS):
-                while self._table.parts[number]:
-                    if len(found) == count:
-                        return self._first_cursor + 1 + position * PARTS + number, found
-                    position, more = self._walk_of(number).scan(position, count - len(found))
-                    found += more
-                    if not position:
-                        break
-                position = 0
-            cursor = self._first_cursor
+            cursor = self._scan_parts(cursor, count, found)
+        if cursor <= self._first_cursor:
+            cursor = self._scan_first(cursor, count, found)
+        return cursor, found
+
+    def _scan_parts(self, cursor: int, count: int, found: list[bytes]) -> int:
+        """Fill `found` with up to `count` keys of the parts. Returns the next cursor."""
+        base = self._first_cursor + 1
+        position, start = divmod(cursor - base, PARTS) if cursor else (0, 0)
+        for number in range(start, PARTS):
+            while self._table.parts[number]:
+                if len(found) == count:
+                    return base + position * PARTS + number
+                position, more = self._walk_of(number).scan(position, count - len(found))
+                found += more
+                if not position:
+                    break
+            position = 0
+        return self._first_cursor
+
+    def _scan_first(self, cursor: int, count: int, found: list[bytes]) -> int:
+        """Fill `found` with up to `count` keys of `first`. Returns the next cursor."""
         first = self._table.first
-        while first and cursor and len(found) < count:
+        if not first:
+            return 0
+        for _ in range(_MOST_STEPS):
+            if not cursor or len(found) == count:
+                break
             cursor, more = self._first_walk.scan(cursor, count - len(found))
             found += filter(first.__contains__, more)
-        return cursor if first else 0, found
+        return cursor
 
     def random(self, random: Random) -> bytes:
         """A random key; the table must not be empty. As in Redis, not all keys are exactly as likely."""

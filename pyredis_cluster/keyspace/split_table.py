@@ -4,13 +4,14 @@ Python enlarges, copies and frees a dict in one piece, which takes some tens of 
 keys. So when a dict has `SPLIT_AT` keys, it becomes the `first` part of a `SplitTable` and gets no more new
 keys. These go to `PARTS` other dicts, chosen by their hash. No key is moved for that.
 
-An access takes about 0.1 µs longer than that of a dict. Only programs split their tables: in a test's
-process, the order of keys must not depend on their hashes, which differ from one run to the next.
+An access takes about 0.1 µs longer than that of a dict. A table stays split until its database is flushed.
+Only dedicated server processes, which have `Keyspace.chores`, split their tables: inside a test, the order of
+keys must not depend on their hashes, which differ from one run to the next.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, ItemsView, Iterable, Iterator, MutableMapping, ValuesView
+from collections.abc import ItemsView, Iterable, Iterator, MutableMapping, ValuesView
 from itertools import chain
 from typing import Any, Final, Generic, TypeAlias, TypeVar, cast
 
@@ -105,9 +106,8 @@ class SplitTable(MutableMapping[bytes, V]):
     def freeze(self) -> FrozenTable[V]:
         """Return the present content, which later changes do not affect. O(SPLIT_AT).
 
-        Call `thaw` when it is no longer needed. A table can have one frozen content at a time.
+        Call `thaw` when it is no longer needed. The result of an earlier call becomes invalid.
         """
-        assert self._frozen is None, "the table is frozen already"
         self._frozen = FrozenTable(self)
         return self._frozen
 
@@ -150,10 +150,10 @@ class FrozenTable(Generic[V]):
     calls `keep` before it changes a key. The value None means that a key was missing, or was struck out.
     """
 
-    __slots__ = ("_copied_count", "_count", "_first", "_kept", "_shared", "thaw")
+    __slots__ = ("_copied_count", "_count", "_first", "_kept", "_shared", "_table")
 
     def __init__(self, table: SplitTable[V]) -> None:
-        self.thaw: Callable[[], None] = table.thaw
+        self._table = table
         self._count = len(table)
         self._first = cast("dict[bytes, V | None]", table.first.copy())
         self._shared = table.parts.copy()
@@ -163,7 +163,12 @@ class FrozenTable(Generic[V]):
         self._copied_count = 0
 
     def __len__(self) -> int:
+        """The number of keys at the freeze, including those that were struck out since."""
         return self._count
+
+    def thaw(self) -> None:
+        """End the freeze of the table. This content is invalid from now on."""
+        self._table.thaw()
 
     def keep(self, key: bytes) -> None:
         """Remember the value of `key`, or that it is missing, because the table is about to change it."""

@@ -121,7 +121,10 @@ class KeyspaceSink:
         self._slot_keys = self._database.slot_keys
 
     def resize(self, keys: int, expires: int) -> None:
-        """Split the table before the first key if very many are expected, which makes adding them faster."""
+        """Split the table before its first key if most of the expected keys would go to its parts anyway.
+
+        Adding a key is faster if the `first` dict of a `SplitTable` is empty.
+        """
         if keys > 2 * SPLIT_AT:
             self._split_at = self.keys_loaded
 

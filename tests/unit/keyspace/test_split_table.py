@@ -61,7 +61,7 @@ def change_one(db, random, keys):
     key, choice = b"%d" % random.randrange(keys), random.randrange(5)
     value = db.write(key, String)
     if value is None or choice == 0:
-        db.put(key, String(b"put"))
+        random.choice((db.put, db.add_replacing))(key, String(b"put"))
     elif choice == 1:
         value.data += b"!"
     elif choice == 2:
@@ -159,6 +159,18 @@ def test_the_last_keys_of_a_split_table_are_scanned_and_picked(left):
     cursor, found = db.scan(0, 10)
     assert (cursor, sorted(found)) == (0, left)
     assert not left or sorted(set(db.scan_index().sample(random, 100))) == left
+
+
+def test_one_scan_skips_a_limited_number_of_removed_keys(monkeypatch):
+    monkeypatch.setattr(database, "SPLIT_AT", 1000)
+    db = new_database(1001)
+    db.scan(0, 1)
+    for number in range(1, 1001):
+        db.discard(b"%d" % number)
+    replies = [db.scan(0, 1)]
+    while replies[-1][0]:
+        replies.append(db.scan(replies[-1][0], 1))
+    assert [found for _, found in replies] == [[], [], [], [], [b"0"]]
 
 
 def test_random_picks_come_from_old_and_new_keys_alike():
