@@ -28,7 +28,11 @@ def tick_interval_ms(node_timeout_ms: int) -> int:
     """Milliseconds between ticks: 100 as in Redis, fewer with a short node timeout.
 
     With a node timeout of 50 ms, ticks every 100 ms would triple the time until a failure is detected.
+    A timeout below the shortest interval gets Redis's 100 ms again. Tests set such timeouts to speed up
+    gossip, and rely on Redis suspecting no node before its next tick.
     """
+    if node_timeout_ms < _MIN_TICK_MS:
+        return MAX_TICK_MS
     return min(max(node_timeout_ms // _TICKS_PER_TIMEOUT, _MIN_TICK_MS), MAX_TICK_MS)
 
 

@@ -263,7 +263,8 @@ def test_links_are_those_of_known_nodes(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(
-    ("node_timeout_ms", "expected_ms"), [(15000, 100), (500, 100), (200, 40), (50, 10), (0, 10)]
+    ("node_timeout_ms", "expected_ms"),
+    [(15000, 100), (500, 100), (200, 40), (50, 10), (10, 10), (1, 100), (0, 100)],
 )
 def test_short_node_timeouts_tick_faster(node_timeout_ms: int, expected_ms: int) -> None:
     assert tick_interval_ms(node_timeout_ms) == expected_ms
