@@ -31,6 +31,10 @@ _STEP = re.compile(r"^\d\d:\d\d:\d\d> (.*?): ", re.MULTILINE)
 # The ports from which the runner for several servers counts up. They are replaced, because the system also
 # gives the default ones to outgoing connections.
 _BASE_PORT = re.compile(r"(?<=_base_port )\d+")
+# The runner's check for a free port misses one that other tests have reserved, or have just used. It then
+# ends before the first test, and is started again with other ports.
+_PORT_IS_TAKEN = re.compile(r"Starting test server at port \d+\ncouldn't open socket: address already in use")
+_PORT_TRIES = 4
 
 
 @dataclass
@@ -57,8 +61,11 @@ class Suite:
     def play(self, file):
         """Play one file, such as ``unit/wait``."""
         started = time.monotonic()
-        with self._copy() as copy:
-            output, is_complete = self._run(copy, file)
+        for _ in range(_PORT_TRIES):
+            with self._copy() as copy:
+                output, is_complete = self._run(copy, file)
+            if not _PORT_IS_TAKEN.search(output):
+                break
         result = _steps(file, output) if file.startswith(SEVERAL_SERVERS) else _tests(file, output)
         if not is_complete:
             result.failed["(the whole file)"] = f"did not end within {LIMIT_S} s:\n{output[-1000:]}"
