@@ -227,15 +227,14 @@ def command_info_of_6_2(call: Call, argv: list[bytes]) -> Reply:
 
     An array with information about each named command, nil for an unknown one.
     """
-    entries = call.server.table.entries
-    found = [entries.get(name.lower()) for name in argv[2:]]
+    found = map(call.server.table.named, argv[2:])
     return [None if entry is None else describe_briefly(entry.command) for entry in found]
 
 
 def _find(call: Call, name: bytes) -> Command | None:
     """The command `name`, or None. A subcommand is written as `config|get`."""
     parent, separator, subname = name.lower().partition(b"|")
-    entry = call.server.table.entries.get(parent)
+    entry = call.server.table.named(parent)
     if entry is not None and separator:
         entry = entry.subcommands.get(subname)
     return None if entry is None else entry.command

@@ -110,7 +110,7 @@ def commandstats(server: ServerState, facts: Facts) -> Fields:
     """The fields of section Commandstats: commands that were called or refused."""
     # Add up entries of the same name: before 7.0, subcommands are counted under the name of their command.
     sums: dict[str, tuple[int, int, int, int]] = {}
-    for entry in server.table.all_entries():
+    for entry in server.table.used_entries():
         counts = (entry.calls, entry.elapsed_ns + entry.nested_ns, entry.rejected_calls, entry.failed_calls)
         name = entry.command.name
         sums[name] = tuple(map(add, sums[name], counts)) if name in sums else counts
@@ -136,7 +136,7 @@ def latencystats(server: ServerState, facts: Facts) -> Fields:
     if not server.config.flag("latency-tracking"):
         return
     percentiles = server.config.latency_percentiles
-    for entry in server.table.all_entries():
+    for entry in server.table.used_entries():
         if entry.histogram:
             times = (f"p{_short(each)}={percentile_us(entry.histogram, each):.3f}" for each in percentiles)
             yield f"latency_percentiles_usec_{entry.command.name}", ",".join(times)

@@ -146,7 +146,7 @@ def latency_histogram(call: Call, argv: list[bytes]) -> Reply:
     """
     table = call.server.table
     if len(argv) == 2:
-        entries = table.all_entries()
+        entries = table.used_entries()
     else:
         entries = []
         for name in argv[2:]:

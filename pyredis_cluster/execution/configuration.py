@@ -83,8 +83,7 @@ def follow_configuration(server: ServerState) -> None:
         keyspace.frequency.decay_time_min = config.integer("lfu-decay-time")
 
     def track_latency() -> None:
-        for entry in server.table.all_entries():
-            entry.track_latency(on=config.flag("latency-tracking"))
+        server.table.track_latency(on=config.flag("latency-tracking"))
 
     def free_lazily() -> None:
         lazy_free = server.keyspace.lazy_free

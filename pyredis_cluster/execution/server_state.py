@@ -505,8 +505,7 @@ class ServerState:
         self.eviction.reset_statistics()
         if self.append_only is not None:
             self.append_only.reset_statistics()
-        for entry in self.table.entries.values():
-            entry.reset_statistics()
+        self.table.reset_statistics()
 
     def run_expiry_cycle(self, now_ms: int) -> None:
         """Remove expired keys and fields of hashes. Must be called `hz` times per second."""

@@ -250,7 +250,7 @@ class Session:
                 if entry is not None and count != (arity := entry.arity) and not 0 < -arity <= count:
                     entry = None
                 elif entry is None and not self.gate:
-                    entry, count = server.table.direct_subcommand(argv), 0
+                    entry, count = server.table.find_direct(argv), 0
             if (
                 entry is None
                 or (

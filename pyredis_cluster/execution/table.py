@@ -152,24 +152,44 @@ class RenameError(Exception):
 class CommandTable:
     """All commands of one server, by the names that clients use (`rename-command` can change them).
 
-    `fast` maps names to entries, with a key for each spelling that clients use (`GET`, `Get`), up to a limit.
-    It lacks commands with subcommands and protected ones (DEBUG), which always need the checks of `gate.py`.
+    The entry of a command is made at its first use, because `commands` may have to import its handler.
+
+    `fast` maps names to entries, with a key for each spelling that clients have used (`GET`, `Get`), up to a
+    limit. It lacks commands with subcommands and protected ones (DEBUG), which need the checks of `gate.py`.
 
     `described` caches the reply of COMMAND for each protocol version.
     """
 
     def __init__(self, commands: Mapping[bytes, Command]) -> None:
-        self.entries = {name: Entry(command) for name, command in commands.items()}
-        self._declared = dict(self.entries)
-        self._all_entries = [
-            each for entry in self.entries.values() for each in (entry, *entry.subcommands.values())
-        ]
+        self.commands = commands
+        """The declarations, by their original names."""
+        self._names = {name: name for name in commands}
+        """Maps the lower-case names that clients use to the original ones."""
+        self._made: dict[bytes, Entry] = {}
+        self._used: list[Entry] = []
+        self._tracks_latency = True
         self.fast: dict[bytes, Entry] = {}
         self.described: dict[int, Raw] = {}
-        for name, entry in self.entries.items():
-            if _is_direct(entry):
-                self.fast[name] = entry
-                self.fast[name.upper()] = entry
+
+    def _declared(self, name: bytes) -> Entry:
+        """The entry of the command with the original name `name`."""
+        entry = self._made.get(name)
+        if entry is None:
+            entry = self._made[name] = Entry(self.commands[name])
+            for each in (entry, *entry.subcommands.values()):
+                each.track_latency(on=self._tracks_latency)
+                self._used.append(each)
+        return entry
+
+    def named(self, name: bytes) -> Entry | None:
+        """The entry of the command that clients call `name`, in upper or lower case, or None."""
+        original = self._names.get(name.lower())
+        return None if original is None else self._declared(original)
+
+    @property
+    def entries(self) -> dict[bytes, Entry]:
+        """The entries of all commands, by the lower-case names that clients use. O(commands)."""
+        return {name: self._declared(original) for name, original in self._names.items()}
 
     def find(self, argv: list[bytes]) -> Entry | None:
         """The entry of the command or subcommand that `argv` names, or None.
@@ -180,7 +200,7 @@ class CommandTable:
         entry = self.fast.get(name)
         if entry is not None:
             return entry
-        entry = self.entries.get(name.lower())
+        entry = self.named(name)
         if entry is None:
             return None
         if entry.subcommands and len(argv) > 1:
@@ -189,13 +209,14 @@ class CommandTable:
             self.fast[name] = entry
         return entry
 
-    def direct_subcommand(self, argv: list[bytes]) -> Entry | None:
-        """The table entry if `argv` is CLUSTER SETSLOT or GETKEYSINSLOT with a valid arity, else None.
+    def find_direct(self, argv: list[bytes]) -> Entry | None:
+        """The entry for a request that is not in `fast` but may skip the checks of `gate.py`, else None.
 
-        These subcommands may skip the slow checks of `gate.py`, because resharding sends them for each slot.
+        That is the first request with its spelling, and CLUSTER SETSLOT or GETKEYSINSLOT, which resharding
+        sends for each slot. The number of arguments must be valid.
         """
         entry = self.find(argv)
-        if entry is None or entry.command.name not in _DIRECT_SUBCOMMANDS:
+        if entry is None or not (entry.command.name in _DIRECT_SUBCOMMANDS or argv[0] in self.fast):
             return None
         return entry if len(argv) == entry.arity or 0 < -entry.arity <= len(argv) else None
 
@@ -205,9 +226,9 @@ class CommandTable:
         The replication stream and AOF files contain the original names.
         """
         entry = self.find(argv)
-        if entry is None:
-            entry = self._declared.get(argv[0].lower())
-            if entry is not None and entry.subcommands and len(argv) > 1:
+        if entry is None and argv[0].lower() in self.commands:
+            entry = self._declared(argv[0].lower())
+            if entry.subcommands and len(argv) > 1:
                 return entry.subcommands.get(argv[1].lower(), entry)
         return entry
 
@@ -216,22 +237,20 @@ class CommandTable:
 
         `name` itself if it is unknown.
         """
-        entry = self.entries.get(name.lower())
-        return name.lower() if entry is None else entry.command.name.lower().encode()
+        return self._names.get(name.lower(), name.lower())
 
     def rename(self, name: bytes, new_name: bytes) -> None:
         """Change the name of a command, or disable it with an empty new name (`rename-command`).
 
         Raises RenameError if the command is unknown or the new name is taken.
         """
-        entry = self.entries.get(name.lower())
-        if entry is None:
+        original = self._names.pop(name.lower(), None)
+        if original is None:
             raise RenameError("No such command in rename-command")
-        del self.entries[name.lower()]
-        if new_name.lower() in self.entries:
+        if new_name.lower() in self._names:
             raise RenameError("Target command name already exists")
         if new_name:
-            self.entries[new_name.lower()] = entry
+            self._names[new_name.lower()] = original
         for spelling in [spelling for spelling in self.fast if spelling.lower() == name.lower()]:
             del self.fast[spelling]
         self.described.clear()
@@ -239,20 +258,36 @@ class CommandTable:
     def total_calls(self) -> int:
         """The number of commands that were run. O(commands)."""
         # sum() is faster with a list than with a generator, and this is called ten times per second.
-        return sum([entry.calls for entry in self._all_entries])
+        return sum([entry.calls for entry in self._used])
 
     def total_ns(self) -> int:
         """The time that all commands have taken. O(commands).
 
         Commands in scripts and transactions are not added, because the time of EVAL or EXEC contains theirs.
         """
-        return sum([entry.elapsed_ns for entry in self._all_entries])
+        return sum([entry.elapsed_ns for entry in self._used])
 
     def limit_histograms(self, now_ms: int) -> None:
         """Keep the latency histograms from growing without limit. Called once a second."""
-        for entry in self._all_entries:
+        for entry in self._used:
             limit_size(entry.latency_counts)
 
+    def track_latency(self, *, on: bool) -> None:
+        """Turn counting in the histograms of all commands on or off (`latency-tracking`)."""
+        self._tracks_latency = on
+        for entry in self._used:
+            entry.track_latency(on=on)
+
+    def reset_statistics(self) -> None:
+        """Set the counts of all commands to zero."""
+        for entry in self._made.values():
+            entry.reset_statistics()
+
+    def used_entries(self) -> list[Entry]:
+        """The entries that can have statistics, including containers and their subcommands, by name."""
+        return sorted(self._used, key=lambda entry: entry.command.name)
+
     def all_entries(self) -> list[Entry]:
-        """All entries, including containers and their subcommands."""
-        return list(self._all_entries)
+        """All entries, including containers and their subcommands, and those of disabled commands."""
+        entries = map(self._declared, self.commands)
+        return [each for entry in entries for each in (entry, *entry.subcommands.values())]

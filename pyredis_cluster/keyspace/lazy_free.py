@@ -10,15 +10,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.keyspace.types.list import List
-from pyredis_cluster.keyspace.types.stream import Stream
-from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 
 _LARGE: Final = 64
 """Redis only frees values with more allocations than this in the background."""
-
-_COMPACT: Final = frozenset((b"listpack", b"intset"))
 
 
 class LazyFree:
@@ -36,21 +31,10 @@ class LazyFree:
 
     def note(self, value: Value | None, *, lazily: bool) -> None:
         """If `lazily` is set and the value is large, count it for INFO as freed in the background."""
-        if lazily and value is not None and _allocations(value) > _LARGE:
+        if lazily and value is not None and value.allocations() > _LARGE:
             self.count += 1
 
 
 def deletion(*, lazily: bool) -> bytes:
     """The command that deletes a key on replicas and in the AOF: UNLINK if `lazily`, else DEL."""
     return b"UNLINK" if lazily else b"DEL"
-
-
-def _allocations(value: Value) -> int:
-    """The approximate number of allocations that Redis would need for the value. O(1)."""
-    if isinstance(value, String):
-        return 1
-    if isinstance(value, List):
-        return len(value.quicklist.nodes) if value.quicklist is not None else 1
-    if isinstance(value, Stream):
-        return len(value.nodes)
-    return 1 if value.encoding() in _COMPACT else len(value)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import random
 import signal
+from collections import ChainMap
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.execution import gate
@@ -531,5 +532,5 @@ def _commands_of(config: Config) -> Mapping[bytes, Command]:
         from pyredis_cluster.commands import fault_nodes, fault_notify  # noqa: F401
         from pyredis_cluster.commands.fault import fault
 
-        return {**commands, **fault.commands}
+        return ChainMap(fault.commands, cast("dict[bytes, Command]", commands))
     return commands

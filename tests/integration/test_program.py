@@ -102,6 +102,11 @@ class TestStartAndEnd:
         spared = {"click", "redis", "uvloop", "argparse", "tempfile", "platform", "glob", "shutil", "json"}
         spared |= {
             "pyredis_cluster.cluster.core",
+            "pyredis_cluster.commands.scripting",
+            "pyredis_cluster.commands.strings",
+            "pyredis_cluster.keyspace.types.stream",
+            "pyredis_cluster.persistence.rdb.reader",
+            "pyredis_cluster.persistence.rdb.writer",
             "pyredis_cluster.server.cluster.bus",
             "pyredis_cluster.commands.sentinel",
             "pyredis_cluster.sentinel.core",

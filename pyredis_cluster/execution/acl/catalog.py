@@ -63,27 +63,35 @@ class Catalog:
         """Whether new users have the rule `sanitize-payload`, as in Redis 7.2 and later."""
         self.has_selectors = of >= (7, 0)
         """Whether rules can contain selectors, and key patterns like `%R~`, as since Redis 7.0."""
-        self._categories: dict[bytes, Category] = {}
-        containers: set[bytes] = set()
-        for name, command in commands.items():
-            self._categories[name] = command.categories
-            if not command.takes_any_subcommand:
-                for subcommand in command.subcommands.values():
-                    containers.add(name)
-                    self._categories[subcommand.name.encode()] = subcommand.categories
-        for text, categories in ABSENT.items():
-            parent, _, subname = text.encode().partition(b"|")
-            if parent in containers or (parent == b"module" and not is_sentinel):
-                containers.update([parent] if subname else ())
-                self._categories.setdefault(text.encode(), categories)
-        self._bits = {name: 1 << place for place, name in enumerate(self._categories)}
-        self._containers = containers
+        self._declared = commands
+        self._is_sentinel = is_sentinel
         self._members: dict[Category, CommandSet] = {}
+
+    # The tables are built at their first use, since most servers have no ACL rule that needs them.
+
+    @cached_property
+    def _categories(self) -> dict[bytes, Category]:
+        """The categories of all commands and subcommands, by name."""
+        found: dict[bytes, Category] = {}
+        for name, command in self._declared.items():
+            found[name] = command.categories
+            if not command.takes_any_subcommand:
+                found |= {each.name.encode(): each.categories for each in command.subcommands.values()}
+        containers = _containers(found)
+        for text, categories in ABSENT.items():
+            parent = text.encode().partition(b"|")[0]
+            if parent in containers or (parent == b"module" and not self._is_sentinel):
+                found.setdefault(text.encode(), categories)
+        return found
+
+    @cached_property
+    def _bits(self) -> dict[bytes, int]:
+        return {name: 1 << place for place, name in enumerate(self._categories)}
 
     @cached_property
     def _commands(self) -> dict[bytes, NamedCommand]:
-        """All commands by name. Built on first use, since most servers have no ACL rule that needs it."""
-        return {name: self._named(name, name in self._containers) for name in self._categories}
+        containers = _containers(self._categories)
+        return {name: self._named(name, name in containers) for name in self._categories}
 
     def _named(self, name: bytes, has_subcommands: bool) -> NamedCommand:
         bits = self._bits[name]
@@ -113,6 +121,11 @@ class Catalog:
             bits = _union(self._commands[name].bits for name in names)
             self._members[category] = CommandSet(bits, frozenset(names))
         return self._members[category]
+
+
+def _containers(names: Iterable[bytes]) -> set[bytes]:
+    """The names of the commands that have subcommands among `names`."""
+    return {name.partition(b"|")[0] for name in names if b"|" in name}
 
 
 def _union(sets: Iterable[int]) -> int:

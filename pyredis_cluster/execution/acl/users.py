@@ -30,7 +30,7 @@ class Users:
         self._server = server
         config = server.config
         self.catalog = Catalog(
-            {name: entry.command for name, entry in server.table.entries.items()},
+            server.table.commands,
             is_sentinel=config.is_sentinel,
             of=config.version,
         )

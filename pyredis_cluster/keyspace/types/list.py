@@ -142,6 +142,10 @@ class List(Value):
         """The name of the encoding: `listpack` or `quicklist`."""
         return b"listpack" if self._quicklist is None else b"quicklist"
 
+    def allocations(self) -> int:
+        """The number of quicklist nodes; 1 for a listpack."""
+        return 1 if self._quicklist is None else len(self._quicklist.nodes)
+
     def copy(self) -> Self:
         """An independent copy of the list, with the same encoding. O(n)."""
         copied = type(self)()

@@ -98,6 +98,10 @@ class Stream(Value):
         """The name of the encoding, which is always `stream`."""
         return b"stream"
 
+    def allocations(self) -> int:
+        """The number of nodes."""
+        return len(self.nodes)
+
     def sorted_groups(self) -> list[tuple[bytes, StreamGroup]]:
         """The (name, consumer group) pairs, sorted by name as Redis lists them."""
         return sorted(self.groups.items())

@@ -35,6 +35,10 @@ class String(Value):
         """The length of the string in bytes. O(1)."""
         return len(self.data)
 
+    def allocations(self) -> int:
+        """Always 1."""
+        return 1
+
     def encoding(self) -> bytes:
         """The name of the encoding: `int`, `embstr` or `raw`."""
         data = self.data

@@ -52,6 +52,10 @@ class Value:
         """Number of elements; of a string, its length in bytes. O(1)."""
         raise NotImplementedError
 
+    def allocations(self) -> int:
+        """The approximate number of allocations that Redis would need for the value. O(1)."""
+        return 1 if self.encoding() in (b"listpack", b"intset") else len(self)
+
     def memory_bytes(self, samples: int = 5) -> int:
         """Estimate of the bytes that Redis would use for the value.
 

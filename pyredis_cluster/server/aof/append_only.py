@@ -20,7 +20,6 @@ from pyredis_cluster.protocol.reply import Status
 from pyredis_cluster.server.aof.delayed_replies import DelayedReplies
 from pyredis_cluster.server.aof.directory import AofDirectory, reason
 from pyredis_cluster.server.aof.files import AofFiles
-from pyredis_cluster.server.aof.loading import AofSource, load_files
 from pyredis_cluster.server.aof.rewrite import BaseFile, Rewriter
 from pyredis_cluster.server.aof.stream import AofStream
 from pyredis_cluster.server.aof.write_timer import WriteTimer
@@ -126,6 +125,8 @@ class AppendOnlyFile(AppendOnly):
         return _STARTED
 
     def reload(self, done: Callable[[CommandError | None], None]) -> None:
+        from pyredis_cluster.server.aof.loading import AofSource
+
         server, state = self._server, self._state
         if state.gate & (GATE_LOADING | GATE_ASYNC_LOADING):
             done(_NOT_LOADED)
@@ -242,6 +243,8 @@ class AppendOnlyFile(AppendOnly):
 
         Returns early if the server is shut down. Raises StartError; the reason is in the log.
         """
+        from pyredis_cluster.server.aof.loading import load_files
+
         self.directory.refuse_orphans()
         self.directory.upgrade()
         if await load_files(self._server, self.directory):

@@ -71,8 +71,7 @@ async def load_files(server: Server, directory: AofDirectory) -> bool:
                 return False
         except Exception:
             raise StartError from None
-        for entry in state.table.entries.values():
-            entry.reset_statistics()
+        state.table.reset_statistics()
     server.log.notice(
         f"DB loaded from append only file: {(state.monotonic_ns() - started_ns) / 1e9:.3f} seconds"
     )

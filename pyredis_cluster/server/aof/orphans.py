@@ -12,9 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
-from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
-from pyredis_cluster.persistence.rdb.errors import RdbError
-from pyredis_cluster.persistence.rdb.reader import RdbReader
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.value import Value
@@ -50,6 +47,10 @@ def holds_data(content: bytes | memoryview) -> bool:
 
     A crash during the very first start leaves files without any of these.
     """
+    from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
+    from pyredis_cluster.persistence.rdb.errors import RdbError
+    from pyredis_cluster.persistence.rdb.reader import RdbReader
+
     try:
         if not bytes(content[:6]).startswith(RDB_MAGICS):
             return bool(CommandReader(content).read(1))

@@ -16,9 +16,6 @@ import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.persistence.aof.commands_format import CommandsFormat
-from pyredis_cluster.persistence.rdb.form import RdbSnapshot
-from pyredis_cluster.persistence.snapshot import Snapshot
 from pyredis_cluster.server.aof.directory import AofDirectory, reason
 from pyredis_cluster.server.storage.background import JobKilledError
 
@@ -208,6 +205,10 @@ class Rewriter:
         return True
 
     def _snapshot(self) -> AnySnapshot:
+        from pyredis_cluster.persistence.aof.commands_format import CommandsFormat
+        from pyredis_cluster.persistence.rdb.form import RdbSnapshot
+        from pyredis_cluster.persistence.snapshot import Snapshot
+
         server = self._server
         state, config = server.state, server.config
         if config.flag("aof-use-rdb-preamble"):

@@ -8,8 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.persistence.aof.commands_format import timestamp
-
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.execution.propagation import Batch
@@ -58,5 +56,7 @@ class AofStream:
         now_s = self._now_ms() // 1000
         if now_s <= self._timestamp_s:
             return b""
+        from pyredis_cluster.persistence.aof.commands_format import timestamp
+
         self._timestamp_s = now_s
         return timestamp(now_s)

@@ -12,7 +12,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.execution.gate import GATE_LOADING
-from pyredis_cluster.persistence.rdb.form import RdbSnapshot, rdb_without_keys
 from pyredis_cluster.replication.primary import ReplicaState, SyncSettings, ready_to_sync
 from pyredis_cluster.server.replication.bulk_transfer import BulkTransfer
 from pyredis_cluster.server.replication.diskless import DisklessTransfer
@@ -103,6 +102,8 @@ class FullSync:
 
         It contains the functions if `parts` has `functions`. It is small, so it needs no background job.
         """
+        from pyredis_cluster.persistence.rdb.form import rdb_without_keys
+
         options = self._server.persistence.options()
         if b"functions" not in parts:
             options = replace(options, functions=())
@@ -167,6 +168,8 @@ class FullSync:
             output.send(b"+FULLRESYNC %b %d\r\n" % (replid, offset))
 
     def _start_diskless(self, outputs: list[ReplicaOutput]) -> None:
+        from pyredis_cluster.persistence.rdb.form import RdbSnapshot
+
         options = self._server.persistence.options()
         if all(output.replica.wants_uncompressed for output in outputs):
             options = replace(options, compress=False)

@@ -10,19 +10,18 @@ import gc
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Protocol
 
-from pyredis_cluster.commands.scripting import scripting_of
 from pyredis_cluster.execution.gate import GATE_ASYNC_LOADING, GATE_LOADING
-from pyredis_cluster.persistence.loading import KeyspaceSink, ReplicationNote
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.persistence.rdb.opcodes import TYPE_NAMES
-from pyredis_cluster.persistence.rdb.reader import RdbReader
 from pyredis_cluster.server.errors import StartError
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.keyspace.keyspace import Keyspace
+    from pyredis_cluster.persistence.loading import KeyspaceSink, ReplicationNote
+    from pyredis_cluster.persistence.rdb.reader import RdbReader
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.server import Server
 
@@ -57,6 +56,8 @@ def library_adder(state: ServerState) -> Callable[[bytes], None]:
     """
 
     def add(code: bytes) -> None:
+        from pyredis_cluster.commands.scripting import scripting_of
+
         scripting_of(state).functions.load(code, may_replace=False, timeout_ms=None)
 
     return add
@@ -196,6 +197,8 @@ class Loading:
         `sink` counts the loaded keys for INFO. With `serves`, clients are served meanwhile, because the data
         goes to another keyspace. `abort` calls `abandon`, but not `done`.
         """
+        from pyredis_cluster.persistence.rdb.reader import RdbReader
+
         assert self._run is None, "something else is being loaded"
         run = self._run = _Run(source, total_bytes, self._server.state.keyspace.now_ms, done)
         run.sink = sink
@@ -293,6 +296,9 @@ class Loading:
         into: Keyspace | None = None,
         add_library: Callable[[bytes], None] | None = None,
     ) -> tuple[KeyspaceSink, RdbReader]:
+        from pyredis_cluster.persistence.loading import KeyspaceSink
+        from pyredis_cluster.persistence.rdb.reader import RdbReader
+
         server = self._server
         keyspace = into or server.state.keyspace
         sink = KeyspaceSink(

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.execution.interfaces import snapshots as interface
 from pyredis_cluster.execution.memory_report import used_bytes
 from pyredis_cluster.persistence.rdb.errors import RdbError
-from pyredis_cluster.persistence.rdb.form import Access, RdbOptions, RdbSnapshot, rdb_at_once
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.storage.background import Done, JobKilledError
 from pyredis_cluster.server.storage.rdb_file import RdbFile
@@ -21,6 +20,7 @@ from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.loading import ReplicationNote
+    from pyredis_cluster.persistence.rdb.form import Access, RdbOptions
     from pyredis_cluster.server.server import Server
 
 _RETRY_DELAY_S: Final = 5
@@ -85,6 +85,8 @@ class Snapshots(interface.Snapshots):
         self._saved_dirty = self._server.state.keyspace.dirty
 
     def save(self) -> bool:
+        from pyredis_cluster.persistence.rdb.form import rdb_at_once
+
         server = self._server
         server.state.deliver_effects()
         file = self._file = self._new_file(waits=True)
@@ -124,6 +126,8 @@ class Snapshots(interface.Snapshots):
 
         `ended` is called when the save has ended, with None or the error, which is logged before.
         """
+        from pyredis_cluster.persistence.rdb.form import RdbSnapshot
+
         server = self._server
         state = server.state
         state.deliver_effects()
@@ -212,6 +216,8 @@ class Snapshots(interface.Snapshots):
         """The settings and header fields for RDB data of this server; `aof_base` is set for the base of an
         AOF.
         """
+        from pyredis_cluster.persistence.rdb.form import RdbOptions
+
         state, config = self._server.state, self._server.config
         policy = config.text("maxmemory-policy")
         access: Access = (

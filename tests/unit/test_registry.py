@@ -1,0 +1,75 @@
+"""The index of the modules with handlers agrees with what they declare, and they are imported late."""
+
+import pkgutil
+import subprocess
+import sys
+
+import pytest
+
+from pyredis_cluster import commands
+from pyredis_cluster.commands import registry
+from pyredis_cluster.commands.registry import COMMANDS, MODULES
+from pyredis_cluster.execution.table import CommandTable
+
+NOT_IN_EVERY_SERVER = ("fault", "maintenance", "sentinel")
+
+
+def run(script):
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.split()
+
+
+def test_the_index_has_every_module_that_declares_commands():
+    declaring = set()
+    for module in pkgutil.iter_modules(commands.__path__):
+        if not module.ispkg and not module.name.startswith(NOT_IN_EVERY_SERVER):
+            with open(f"{commands.__path__[0]}/{module.name}.py", encoding="utf-8") as file:
+                source = file.read()
+            if ".command(" in source or ".before(" in source:
+                declaring.add(module.name)
+    assert declaring == set(MODULES)
+
+
+def test_the_index_has_every_command_once():
+    assert sorted(name for group in registry.GROUPS for name in group.commands) == sorted(COMMANDS)
+    assert len(registry.EXTENSIONS) == len(MODULES)
+
+
+@pytest.mark.parametrize("order", ["sorted", "reversed"])
+def test_a_command_is_complete_when_it_is_first_used(order):
+    changed_by_later_imports = run(f"""
+from pyredis_cluster.commands.registry import COMMANDS
+first = {{name: repr(COMMANDS[name]) for name in {order}(sorted(COMMANDS))}}
+print(*[name.decode() for name in first if first[name] != repr(COMMANDS[name])])
+""")
+    assert changed_by_later_imports == []
+
+
+def test_a_server_imports_only_the_handlers_that_it_needs():
+    imported = run("""
+import asyncio, sys
+from pyredis_cluster import Server
+from pyredis_cluster.commands.registry import MODULES
+
+async def main():
+    async with Server() as server:
+        server.run("SET", "key", "value")
+        server.run("INFO", "everything")
+    print(*[name for name in MODULES if f"pyredis_cluster.commands.{name}" in sys.modules])
+
+asyncio.run(main())
+""")
+    assert sorted(imported) == ["info", "strings"]
+
+
+def test_settings_and_names_apply_to_commands_that_are_used_later():
+    table = CommandTable(COMMANDS)
+    table.track_latency(on=False)
+    table.rename(b"CONFIG", b"settings")
+    assert table.used_entries() == []
+    assert table.find([b"CONFIG", b"GET"]) is None
+    entry = table.find([b"SETTINGS", b"GET"])
+    assert entry is table.find_declared([b"config", b"get"])
+    assert entry.command.name == "config|get"
+    assert entry.latency_counts is not entry.histogram
