@@ -22,6 +22,7 @@ from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableE
 from pyredis_cluster.config.plain_text import odd_option
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.log import Log, write_to_stdout
+from pyredis_cluster.server.net.epoll import ServingLoop
 from pyredis_cluster.server.process import (
     PidFile,
     Supervisor,
@@ -216,12 +217,9 @@ def run_loop(work: Callable[[asyncio.AbstractEventLoop], Coroutine[None, None, i
 
 
 def _loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
-    """The factory of uvloop, if that is installed and the system has no epoll; else None, for asyncio's loop.
-
-    With epoll, asyncio's loop is faster.
-    """
+    """The fastest event loop: `ServingLoop` with epoll, else uvloop if installed. None for asyncio's own."""
     if hasattr(select, "epoll"):
-        return None
+        return ServingLoop
     try:
         import uvloop
     except ImportError:

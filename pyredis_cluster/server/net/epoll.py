@@ -5,6 +5,9 @@ writes. This server needs less than twice that time to run 16 pipelined commands
 all sockets of an event loop, and the loop watches only that object. When it is readable, one callback reads
 all ready sockets, runs the commands and sends the replies, with two system calls per chunk, as Redis does.
 
+The event loop of a program is a `ServingLoop`, which turns this around: it waits on that epoll object, which
+also watches the loop's own sockets. That saves two system calls and much Python code at each wake-up.
+
 `EpollTransport` is an `asyncio.Transport`, so protocols can use it like any other.
 """
 
@@ -13,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import select
+import selectors
 import socket
 from collections.abc import Callable
 from time import monotonic
@@ -54,7 +58,14 @@ class Poller:
         self.unsent: list[tuple[EpollTransport, Data]] | None = None
         self.due: dict[Callable[[], None], None] = {}
         """Functions to call before the collected replies are sent."""
-        loop.add_reader(self._epoll.fileno(), self._dispatch)
+        self._selector = loop.selector if isinstance(loop, ServingLoop) and not loop.selector.poller else None
+        """The selector that lets this poller wait instead; None if the loop watches the epoll object."""
+        if self._selector is None:
+            loop.add_reader(self._epoll.fileno(), self.serve)
+        else:
+            self._selector.poller = self
+            self._epoll.register(self._selector, _EPOLLIN)
+        self._loop_event = (self._selector.fileno() if self._selector else -1, _EPOLLIN)
 
     def add(self, transport: EpollTransport, fd: int) -> None:
         """Watch a socket for received data."""
@@ -83,7 +94,9 @@ class Poller:
         """Close all connections and stop using the event loop."""
         for transport in list(self._transports.values()):
             transport.lose()
-        if not self.loop.is_closed():
+        if self._selector is not None:
+            self._selector.poller = None
+        elif not self.loop.is_closed():
             self.loop.remove_reader(self._epoll.fileno())
         self._epoll.close()
 
@@ -106,20 +119,22 @@ class Poller:
         for each in due:
             each()
 
-    def _dispatch(self) -> None:
+    def serve(self, timeout_s: float | None = 0) -> bool:
         """Serve all ready sockets in groups: read and run the requests of a group, then send its replies.
 
         Replies are sent together because waking the client process is expensive, and only the first reply has
         to wake it. The method polls again while sockets are ready, up to a limit, because an iteration of the
         event loop costs as much as a request.
+
+        Waits up to `timeout_s` for the first socket. Returns whether sockets of a `ServingLoop` are ready.
         """
         poll = self._epoll.poll
         find = self._transports.get
+        ready = poll(timeout_s)
         end_s = monotonic() + _DISPATCH_S
         for _ in range(_ROUNDS_PER_DISPATCH):
-            ready = poll(0)
             if not ready:
-                return
+                return False
             self.rounds += 1
             count = len(ready)
             for start in range(0, count, _SOCKETS_PER_ROUND):
@@ -147,8 +162,31 @@ class Poller:
                     poll(0)
                 for transport, data in unsent:
                     transport.write(data)
-            if monotonic() > end_s:
-                return
+            if self._loop_event in ready:
+                return True
+            if count == 1 or monotonic() > end_s:
+                break
+            ready = poll(0)
+        return False
+
+
+class _Selector(selectors.DefaultSelector):
+    """Lets a `Poller` wait and serve its sockets, where the event loop would wait."""
+
+    poller: Poller | None = None
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        if self.poller is None:
+            return super().select(timeout)
+        return super().select(0) if self.poller.serve(timeout) else []
+
+
+class ServingLoop(asyncio.SelectorEventLoop):
+    """An event loop in which the first `Poller` serves its sockets directly. Needs a platform with epoll."""
+
+    def __init__(self) -> None:
+        self.selector = _Selector()
+        super().__init__(self.selector)
 
 
 class EpollTransport(asyncio.Transport):

@@ -14,7 +14,7 @@ from tests.support.inloop import until
 if not hasattr(select, "epoll"):
     pytest.skip("no epoll", allow_module_level=True)
 
-from pyredis_cluster.server.net.epoll import EpollTransport, Poller
+from pyredis_cluster.server.net.epoll import EpollTransport, Poller, ServingLoop
 
 
 class Receiver(asyncio.Protocol):
@@ -79,3 +79,29 @@ async def test_large_data_does_not_overtake_the_rest_of_an_earlier_write() -> No
     poller.close()
     other.close()
     assert sent.startswith(b"small")
+
+
+@pytest.mark.parametrize("is_closed_first", [False, True])
+def test_a_serving_loop_serves_all_pollers_and_its_own_sockets_timers_and_threads(is_closed_first) -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        pollers = [Poller(loop), Poller(loop)]
+        assert loop.selector.poller is pollers[0]
+        if is_closed_first:
+            pollers.pop(0).close()
+        arrived: asyncio.Queue[bytes] = asyncio.Queue()
+        pairs = [socket.socketpair() for _ in range(len(pollers) + 1)]
+        for poller, (_, end) in zip(pollers, pairs, strict=False):
+            EpollTransport(poller, end, Receiver(arrived.put_nowait))
+        own, _ = await loop.connect_accepted_socket(lambda: Receiver(arrived.put_nowait), pairs[-1][1])
+        async with asyncio.timeout(30):
+            for peer, _ in pairs:
+                loop.call_later(0.001, peer.send, b"after a timer")
+                assert await arrived.get() == b"after a timer"
+                await asyncio.to_thread(peer.send, b"from a thread")
+                assert await arrived.get() == b"from a thread"
+        for each in (*pollers, own, *[peer for peer, _ in pairs]):
+            each.close()
+
+    with asyncio.Runner(loop_factory=ServingLoop) as runner:
+        runner.run(main())
