@@ -37,54 +37,40 @@ class ConfigText(NamedTuple):
 def describe_config(state: ClusterState) -> ConfigText:
     """The content of nodes.conf: all nodes except those in handshake, and the epochs."""
     tls = state.settings.tls_cluster
-    lines = [
-        _describe(state, node, tls=tls, to_file=True)
-        for node in state.nodes.values()
-        if not node.flags & wire.HANDSHAKE
-    ]
-    epochs = f"vars currentEpoch {state.current_epoch} lastVoteEpoch {state.last_vote_epoch}\n"
-    whole = "\n".join(
-        [f"{known} {heard} {epoch} {link}{slots}" for known, heard, epoch, link, slots in lines]
-    )
-    lasting = "\n".join([f"{known} {epoch}{slots}" for known, _, epoch, _, slots in lines])
-    return ConfigText(f"{whole}\n{epochs}", f"{lasting}\n{epochs}")
+    whole: list[str] = []
+    lasting: list[str] = []
+    for node in state.nodes.values():
+        if not node.flags & wire.HANDSHAKE:
+            line, lasting_line = _lines(state, node, _address_in_file(node, tls))
+            whole.append(line)
+            lasting.append(lasting_line)
+    epochs = f"\nvars currentEpoch {state.current_epoch} lastVoteEpoch {state.last_vote_epoch}\n"
+    return ConfigText("\n".join(whole) + epochs, "\n".join(lasting) + epochs)
 
 
 def describe_node(
     state: ClusterState, node: KnownNode, *, tls: bool = False, advertised: AdvertisedAddresses = AS_ANNOUNCED
 ) -> str:
     """The line of one node in CLUSTER NODES."""
-    known, heard, epoch, link, slots = _describe(state, node, tls=tls, to_file=False, advertised=advertised)
-    return f"{known} {heard} {epoch} {link}{slots}"
-
-
-def _describe(
-    state: ClusterState,
-    node: KnownNode,
-    *,
-    tls: bool,
-    to_file: bool,
-    advertised: AdvertisedAddresses = AS_ANNOUNCED,
-) -> tuple[str, str, int, str, str]:
-    """The parts of a node's line: identity, ping and pong times, config epoch, link state, slots.
-
-    `to_file` adds the auxiliary fields of nodes.conf (shard id, second port), which clients do not see.
-    """
     address = f"{advertised.ip(state, node)}:{advertised.port(state, node, tls=tls)}@{node.bus_port}"
-    if node.hostname or to_file:
-        address += f",{node.hostname}"
-    if to_file:
-        address += _auxiliary_fields(node, tls=tls)
-    primary_id = node.primary.node_id if node.primary is not None else "-"
-    slots = _slots(node)
-    if node is state.myself and (state.migrating_to or state.importing_from):
-        slots += " " + " ".join(_open_slots(state))
+    return _lines(state, node, f"{address},{node.hostname}" if node.hostname else address)[0]
+
+
+def _lines(state: ClusterState, node: KnownNode, address: str) -> tuple[str, str]:
+    """The line of a node, with and without its ping and pong times and its link state."""
+    primary = node.primary
+    known = f"{node.node_id} {address} {node.flag_text()} {'-' if primary is None else primary.node_id}"
+    epoch = (node if primary is None else node.slot_owner).config_epoch
+    slots = node.slots_text if node.described_slots == node.slots else _described_slots(node)
+    link = "connected"
+    if node is not state.myself:
+        if node.link is None:
+            link = "disconnected"
+    elif state.migrating_to or state.importing_from:
+        slots += _open_slots(state)
     return (
-        f"{node.node_id} {address} {node.flag_text()} {primary_id}",
-        f"{node.ping_sent_ms} {node.pong_received_ms}",
-        node.slot_owner.config_epoch,
-        "disconnected" if node.link is None and node is not state.myself else "connected",
-        slots,
+        f"{known} {node.ping_sent_ms} {node.pong_received_ms} {epoch} {link}{slots}",
+        f"{known} {epoch}{slots}",
     )
 
 
@@ -145,38 +131,39 @@ def _message_counts(what: str, counts: list[int]) -> list[str]:
     return lines
 
 
-def _auxiliary_fields(node: KnownNode, *, tls: bool) -> str:
-    other_port = f",tcp-port={node.tcp_port}" if tls else f",tls-port={node.tls_port}"
+def _address_in_file(node: KnownNode, tls: bool) -> str:
+    """The address of a node with the auxiliary fields (shard id, second port), which clients do not see."""
+    port = node.tls_port if tls else node.tcp_port
+    other = f"tcp-port={node.tcp_port}" if tls else f"tls-port={node.tls_port}"
     nodename = f",nodename={node.human_nodename}" if node.human_nodename else ""
     details = ""
     for detail, text in node.details.items():
         # Omit an availability zone that would make nodes.conf unreadable. Its node will announce it again.
         if detail.fits_in_file(text):
             details = f",{detail}={text}{details}"
-    return f"{details}{other_port}{nodename},shard-id={node.shard_id}"
+    fields = f"{details},{other}{nodename},shard-id={node.shard_id}"
+    return f"{node.ip}:{port}@{node.bus_port},{node.hostname}{fields}"
 
 
-def _slots(node: KnownNode) -> str:
+def _described_slots(node: KnownNode) -> str:
     """The slots of a node as text, each range after a space.
 
-    Cached, since slots seldom change and each save of nodes.conf needs the text.
+    The text is kept in the node, since slots seldom change and each save of nodes.conf needs it.
     """
-    if node.described_slots != node.slots:
-        node.described_slots = bytes(node.slots)
-        node.slots_text = "".join(
-            [
-                f" {first}" if first == last else f" {first}-{last}"
-                for first, last in bitmap.ranges(node.slots)
-            ]
-        )
+    node.described_slots = bytes(node.slots)
+    ranges = bitmap.runs(node.slot_bits())
+    node.slots_text = "".join(
+        [f" {first}" if first == last else f" {first}-{last}" for first, last in ranges]
+    )
     return node.slots_text
 
 
-def _open_slots(state: ClusterState) -> list[str]:
-    fields = []
-    for slot in sorted({*state.migrating_to, *state.importing_from}):
+def _open_slots(state: ClusterState) -> str:
+    """The marks of migrating and importing slots, each after a space."""
+    text = ""
+    for slot in sorted(state.migrating_to | state.importing_from):
         if slot in state.migrating_to:
-            fields.append(f"[{slot}->-{state.migrating_to[slot].node_id}]")
+            text += f" [{slot}->-{state.migrating_to[slot].node_id}]"
         else:
-            fields.append(f"[{slot}-<-{state.importing_from[slot].node_id}]")
-    return fields
+            text += f" [{slot}-<-{state.importing_from[slot].node_id}]"
+    return text

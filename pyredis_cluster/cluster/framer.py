@@ -59,13 +59,13 @@ class Framer:
         """
         buffer = self._buffer
         buffer += data
-        while True:
+        while buffer:
             if not self._size and not self._find_size():
                 return
             size = self._size
             if len(buffer) < size:
                 return
-            packet = bytes(memoryview(buffer)[:size])
+            packet = bytes(buffer if len(buffer) == size else memoryview(buffer)[:size])
             del buffer[:size]
             self._size, self.message_bytes = 0, size
             yield decode_light(packet) if self._is_light else decode(packet)

@@ -205,20 +205,20 @@ def _hear(state: ClusterState, sender: KnownNode | None, entry: GossipEntry) -> 
     if node is state.myself:
         return
     bad = entry.flags & (wire.FAIL | wire.PFAIL)
-    if sender is not None and sender.is_primary:
+    if sender is not None and (bad or node.failure_reports) and sender.is_primary:
         if bad:
             add_report(state, node, sender)
         else:
             withdraw_report(state, node, sender)
     if bad:
         return
-    if node.ping_sent_ms == 0 and count_reports(state, node) == 0:
-        # If the sender received a PONG from `node` more recently than this node did, adopt its time. This
-        # postpones this node's next PING to `node`. Ignore a time in the future, because it would prevent
-        # PINGs for too long.
-        pong_ms = entry.pong_received_s * 1000
-        if node.pong_received_ms < pong_ms <= state.now_ms + _CLOCK_TOLERANCE_MS:
-            node.pong_received_ms = pong_ms
+    # If the sender received a PONG from `node` more recently than this node did, adopt its time. This
+    # postpones this node's next PING to `node`. Ignore a time in the future, because it would prevent PINGs
+    # for too long.
+    pong_ms = entry.pong_received_s * 1000
+    is_newer = node.pong_received_ms < pong_ms <= state.now_ms + _CLOCK_TOLERANCE_MS
+    if is_newer and node.ping_sent_ms == 0 and count_reports(state, node) == 0:
+        node.pong_received_ms = pong_ms
     if node.flags & (wire.FAIL | wire.PFAIL) and not entry.flags & wire.NOADDR:
         _follow_move(state, node, entry)
 
@@ -253,9 +253,10 @@ def _hear_of_new_node(state: ClusterState, entry: GossipEntry) -> None:
 def _handle_extensions(state: ClusterState, sender: KnownNode, extensions: Extensions) -> None:
     for forgotten in extensions.forgotten:
         _forget(state, forgotten.node_id, forgotten.ttl_s)
-    unused = dict(extensions.newer) if state.newer is None else ()
-    for type_ in (*unused, *extensions.unknown):
-        state.out.log("verbose", f"Received unknown extension type {type_}")
+    if extensions.newer or extensions.unknown:
+        unused = dict(extensions.newer) if state.newer is None else ()
+        for type_ in (*unused, *extensions.unknown):
+            state.out.log("verbose", f"Received unknown extension type {type_}")
     # The sender may have just been removed, if its own id was among the forgotten nodes in its message.
     if sender.node_id not in state.nodes:
         return

@@ -11,6 +11,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _MIN_REJOIN_DELAY_MS: Final = 500
 _MAX_REJOIN_DELAY_MS: Final = 5000
+_DOWN: Final = wire.FAIL | wire.PFAIL
 
 
 def update_health(state: ClusterState) -> None:
@@ -29,10 +30,17 @@ def update_health(state: ClusterState) -> None:
     am_primary = state.myself.is_primary
     if am_primary and not state.ok and now_ms - state.first_update_ms < state.settings.writable_delay_ms:
         return
-    voters = [node for node in state.nodes.values() if node.is_primary and node.slot_count]
-    state.size = len(voters)
-    ok = not state.settings.require_full_coverage or _is_covered(state)
-    reachable = sum(1 for node in voters if not node.flags & (wire.FAIL | wire.PFAIL))
+    voters = reachable = covered = 0
+    for node in state.nodes.values():
+        if node.slot_count:
+            flags = node.flags
+            if not flags & wire.FAIL:
+                covered += node.slot_count
+            if flags & wire.PRIMARY:
+                voters += 1
+                reachable += not flags & _DOWN
+    state.size = voters
+    ok = covered == SLOT_COUNT or not state.settings.require_full_coverage
     if reachable < state.size // 2 + 1:
         ok = False
         state.minority_ms = now_ms
@@ -42,11 +50,6 @@ def update_health(state: ClusterState) -> None:
     if ok and am_primary and now_ms - state.minority_ms < delay_ms:
         return
     _become(state, ok=ok)
-
-
-def _is_covered(state: ClusterState) -> bool:
-    covered = sum(node.slot_count for node in state.nodes.values() if not node.is_failed)
-    return covered == SLOT_COUNT
 
 
 def _become(state: ClusterState, *, ok: bool) -> None:

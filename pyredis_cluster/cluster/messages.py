@@ -9,6 +9,7 @@ address with a space would make the file unreadable.
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Final, NamedTuple, TypeAlias
 
 from pyredis_cluster.cluster import wire
@@ -19,6 +20,8 @@ _HOSTNAME: Final = re.compile(rb"[0-9A-Za-z._-]*\Z")
 _NODENAME: Final = re.compile(rb"[0-9A-Za-z._/\\`-]*\Z")
 _EPOCH_MASK: Final = 0xFFFF_FFFF_FFFF_FFFF
 _MAX_UINT32: Final = 0xFFFF_FFFF
+_CACHED: Final = 1024
+_CACHED_BYTES: Final = 512
 
 
 class BusProtocolError(ValueError):
@@ -234,7 +237,7 @@ def decode(data: bytes) -> Message:
         offset,
         slots,
         "" if primary == wire.NULL_NODE_ID else primary.decode("latin-1"),
-        _ip_text(ip),
+        _ip_text(ip) if ip[0] else "",
         port,
         secondary_port,
         bus_port,
@@ -297,20 +300,32 @@ def _decode_gossip(data: bytes, count: int, extension_count: int) -> Gossip:
     end = HEADER_BYTES + count * GOSSIP.size
     if len(data) < end:
         raise BusProtocolError(f"message of {len(data)} bytes has no room for {count} gossip entries")
-    entries = tuple(
-        GossipEntry(
-            node_id.decode("latin-1"), ping_s, pong_s, _ip_text(ip), port, bus_port, flags, secondary_port
-        )
-        for node_id, ping_s, pong_s, ip, port, bus_port, flags, secondary_port, _ in GOSSIP.iter_unpack(
-            data[HEADER_BYTES:end]
-        )
+    entries = [_decode_entry(data[at : at + GOSSIP.size]) for at in range(HEADER_BYTES, end, GOSSIP.size)]
+    decode_extensions = _known_extensions if len(data) - end <= _CACHED_BYTES else _decode_extensions
+    extensions, size = decode_extensions(data[end:], extension_count)
+    _expect(data, end + size)
+    return Gossip(tuple(entries), extensions)
+
+
+# Most messages repeat the gossip entries and extensions of earlier ones, so the results are cached.
+
+
+@lru_cache(maxsize=_CACHED)
+def _decode_entry(data: bytes) -> GossipEntry:
+    node_id, ping_s, pong_s, ip, port, bus_port, flags, secondary_port, _ = GOSSIP.unpack(data)
+    return GossipEntry(
+        node_id.decode("latin-1"), ping_s, pong_s, _ip_text(ip), port, bus_port, flags, secondary_port
     )
-    extensions, end = _decode_extensions(data, end, extension_count)
-    _expect(data, end)
-    return Gossip(entries, extensions)
 
 
-def _decode_extensions(data: bytes, offset: int, count: int) -> tuple[Extensions, int]:
+@lru_cache(maxsize=_CACHED)
+def _known_extensions(data: bytes, count: int) -> tuple[Extensions, int]:
+    return _decode_extensions(data, count)
+
+
+def _decode_extensions(data: bytes, count: int) -> tuple[Extensions, int]:
+    """The `count` extensions at the start of `data`, and their size."""
+    offset = 0
     hostname = human_nodename = shard_id = ""
     forgotten: list[ForgottenNode] = []
     unknown: list[int] = []

@@ -56,14 +56,19 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
     my_primary = me if me.is_primary else me.primary
     claimed_bits = bitmap.to_int(claimed)
     owned_bits = claimant.slot_bits()
+    my_bits = me.slot_bits()
     if state.not_claimed:
         claimed_again = claimed_bits & owned_bits & bitmap.of_few(state.not_claimed)
         state.not_claimed.difference_update(bitmap.bits(claimed_again))
-    # Redis ignores claims to slots that it is importing: only CLUSTER SETSLOT changes their owner.
-    importing = 0 if state.settings.is_valkey else bitmap.of_few(state.importing_from)
-    taken = claimed_bits & ~owned_bits & ~importing & ~_firmly_owned(state, config_epoch)
-    taken |= claimed_bits & state.granted.get(claimant.node_id, 0) & me.slot_bits()
-    lost_with_keys = [slot for slot in bitmap.bits(taken & me.slot_bits()) if state.keys_in_slot(slot)]
+    taken = claimed_bits ^ (claimed_bits & owned_bits)
+    taken ^= taken & _firmly_owned(state, config_epoch)
+    if state.importing_from and not state.settings.is_valkey:
+        # Redis ignores claims to slots that it is importing: only CLUSTER SETSLOT changes their owner.
+        taken &= ~bitmap.of_few(state.importing_from)
+    if state.granted:
+        taken |= claimed_bits & state.granted.get(claimant.node_id, 0) & my_bits
+    lost = taken & my_bits
+    lost_with_keys = [slot for slot in bitmap.bits(lost) if state.keys_in_slot(slot)] if lost else []
     lost_by_us = (taken & my_primary.slot_bits()).bit_count() if my_primary is not None else 0
     if taken:
         _save_taking(state, claimant, taken)
@@ -71,7 +76,8 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
         if state.newer is not None:
             state.newer.slots_taken(claimant, taken)
         state.out.update_state = True
-    state.not_claimed.update(bitmap.bits(owned_bits & ~claimed_bits))
+    if given_up := owned_bits ^ (owned_bits & claimed_bits):
+        state.not_claimed.update(bitmap.bits(given_up))
     took_all = lost_by_us > 0 and lost_by_us == claimed_bits.bit_count()
     if state.settings.is_valkey and claimant.is_valkey:
         # Valkey compares shard ids to distinguish a failover from a migration of all slots.
@@ -81,17 +87,15 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
 
 def _save_taking(state: ClusterState, claimant: KnownNode, taken: int) -> None:
     """Request a save of nodes.conf, because `claimant` takes these slots (as bits) from their owners."""
-    migrating = [slot for slot, node in state.migrating_to.items() if node is claimant]
-    # If a slot was migrating to the claimant, the save can wait: should this node crash and forget the new
-    # owner, it still redirects clients to the claimant.
-    unprepared = taken & ~bitmap.of_few(migrating)
-    if unprepared != taken:
-        state.out.save_config_soon()
-    if unprepared:
-        state.save_claims_of(claimant)
-        for owner in state.nodes.values():
-            if unprepared & owner.slot_bits():
-                state.save_claims_of(owner)
+    state.out.save_config_soon()
+    if state.migrating_to:
+        # If a slot was migrating to the claimant, the save can wait: should this node crash and forget the
+        # new owner, it still redirects clients to the claimant.
+        taken &= ~bitmap.of_few([slot for slot, node in state.migrating_to.items() if node is claimant])
+    if taken:
+        for node in (state.myself, state.myself.primary):
+            if node is not None and (node is claimant or taken & node.slot_bits()):
+                state.save_claims_of(node)
 
 
 def claim_loaded_keys(state: ClusterState, slots: Iterable[int]) -> None:

@@ -24,7 +24,7 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
     """
     header, body = message
     type_ = header.type
-    if type_ < len(MessageType):
+    if type_ < len(state.received):
         state.received[type_] += 1
         state.received_bytes[type_] += size
     if isinstance(body, Unknown):

@@ -22,7 +22,7 @@ from pyredis_cluster.protocol.errors import CommandError
 def mark_migrating(state: ClusterState, slot: int, node_id: str) -> None:
     """Mark a slot of this node as migrating to node `node_id` (SETSLOT MIGRATING). Raises CommandError."""
     state.open_slot(slot, state.migrating_to, checked_target(state, slot, node_id))
-    _changed(state)
+    state.out.save_config()
 
 
 def mark_importing(state: ClusterState, slot: int, node_id: str) -> None:
@@ -31,14 +31,14 @@ def mark_importing(state: ClusterState, slot: int, node_id: str) -> None:
     Raises CommandError.
     """
     state.open_slot(slot, state.importing_from, checked_source(state, slot, node_id))
-    _changed(state)
+    state.out.save_config()
 
 
 def mark_stable(state: ClusterState, slot: int) -> None:
     """Remove the migrating and importing marks of a slot (SETSLOT STABLE)."""
     state.open_slot(slot, state.importing_from, None)
     state.open_slot(slot, state.migrating_to, None)
-    _changed(state)
+    state.out.save_config()
 
 
 def assign(state: ClusterState, slot: int, node_id: str) -> None:
@@ -55,6 +55,10 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
     primary = me.slot_owner
     was_ours = state.slots[slot] is primary
     is_news = state.slots[slot] is not owner or slot in state.migrating_to or slot in state.importing_from
+    if not is_news and not was_ours:
+        # A PONG of the new owner has already updated the slot table. That is usual, and leaves little to do.
+        state.not_claimed.discard(slot)
+        return
     if not state.keys_in_slot(slot):
         state.open_slot(slot, state.migrating_to, None)
     state.delete_slot(slot)
@@ -73,13 +77,11 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
         broadcast_pong(state)
     elif owner is primary:
         state.open_slot(slot, state.importing_from, None)
-    # Nothing has changed if a PING of the new owner has already updated the slot table.
     if is_news:
-        _changed(state)
-        if owner is me:
-            # Save nodes.conf with fsync. The other nodes already accept this node as the owner, so if it
-            # forgot the slot in a crash, no node would serve the slot.
-            state.out.save_config(fsync=True)
+        state.out.update_state = True
+        # The new owner saves nodes.conf with fsync. The other nodes already accept it as the owner, so if it
+        # forgot the slot in a crash, no node would serve the slot.
+        state.out.save_config(fsync=owner is me)
 
 
 def checked_target(state: ClusterState, slot: int, node_id: str) -> KnownNode:
@@ -120,8 +122,3 @@ def _primary(node: KnownNode) -> KnownNode:
     if node.is_replica:
         raise CommandError("ERR Target node is not a master")
     return node
-
-
-def _changed(state: ClusterState) -> None:
-    state.out.save_config()
-    state.out.update_state = True

@@ -239,6 +239,10 @@ class ClusterState:
 
     def take_slots(self, node: KnownNode, taken: int) -> None:
         """Assign the slots in `taken` (bits) to `node`, whoever owned them. O(nodes + ranges of slots)."""
+        if taken.bit_count() == 1:  # for speed: resharding moves one slot at a time
+            self.delete_slot(slot := taken.bit_length() - 1)
+            self.add_slot(node, slot)
+            return
         my_loss = self.myself.slot_bits() & taken if node is not self.myself else 0
         for owner in self.nodes.values():
             owned = owner.slot_bits()
