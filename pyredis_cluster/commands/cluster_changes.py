@@ -20,8 +20,8 @@ _BAD_SLOT = CommandError("ERR Invalid or out of range slot")
 
 def parse_slot(argument: bytes) -> int:
     """Parse a slot number. Raises CommandError if the argument is not a valid slot."""
-    slot = integer_or_none(argument)
-    if slot is None or not 0 <= slot < SLOT_COUNT:
+    slot = integer(argument, _BAD_SLOT)
+    if not 0 <= slot < SLOT_COUNT:
         raise _BAD_SLOT
     return slot
 

@@ -42,7 +42,7 @@ from pyredis_cluster.protocol.errors import (
     NO_AUTH as NO_AUTH_ERROR,
 )
 from pyredis_cluster.protocol.reply import NO_REPLY, QUEUED, Reply
-from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.protocol.slots import key_slot, slots_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
@@ -445,17 +445,13 @@ def redirection(session: Session, entry: Entry, argv: list[bytes]) -> CommandErr
         requests = session.transaction.requests
     else:
         requests = [(entry, argv)]
-    slot = -1
-    keys: list[bytes] = []
-    for each, arguments in requests:
-        for position in key_positions(each, arguments):
-            key = arguments[position]
-            keys.append(key)
-            if slot < 0:
-                slot = key_slot(key)
-            elif slot != key_slot(key):
-                return server.cluster.refusal_of_crossing(slot) if server.cluster is not None else CROSS_SLOT
-    return _redirection_in_slot(session, entry, argv, slot, keys) if keys else None
+    keys = [words[position] for each, words in requests for position in key_positions(each, words)]
+    if not keys:
+        return None
+    if len(slots := slots_of(keys)) > 1:
+        cluster = server.cluster
+        return cluster.refusal_of_crossing(key_slot(keys[0])) if cluster is not None else CROSS_SLOT
+    return _redirection_in_slot(session, entry, argv, slots.pop(), keys)
 
 
 def _redirection_in_slot(

@@ -17,6 +17,7 @@ from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.client_buffers import ClientBuffers
 from pyredis_cluster.execution.table import ONE_KEY, Entry
+from pyredis_cluster.execution.uniform import LEAST_REQUESTS, run_uniform
 from pyredis_cluster.keyspace.keyspace import RECORDING
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import (
@@ -229,6 +230,15 @@ class Session:
         started_ns = unix_ns()
         self.last_interaction_ms = keyspace.now_ms = now_ms = started_ns // 1_000_000
         keyspace.lru_clock = now_ms // 1000
+        if (
+            len(requests) >= LEAST_REQUESTS
+            and (first := entries.get(requests[0][0])) is not None
+            and first.uniform is not None
+            and (done := run_uniform(self, first, first.uniform, requests, started_ns))
+        ):
+            if done == len(requests):
+                return
+            requests, started_ns = requests[done:], unix_ns()
         served = None if self.obeys else server.served_slots
         known_keys = () if served is None else served.known_keys
         output_bytes = 0

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from pyredis_cluster.execution.command import ASKING, FAST, PROTECTED, Command, Handler
 from pyredis_cluster.execution.keyspec import KeyRange
@@ -19,6 +20,14 @@ _KEY_SLICES = {KEYLESS: None, ONE_KEY: slice(1, 2, 1)}
 _MAX_SPELLINGS = 4096
 _DIRECT_SUBCOMMANDS = frozenset({"cluster|setslot", "cluster|getkeysinslot"})
 """Subcommands that may skip the checks of `gate.py`, for speed: resharding sends them for each slot."""
+
+
+class Uniform(NamedTuple):
+    """A handler for at least `least` requests of one command, each of `words` words; see `uniform.py`."""
+
+    run: Callable[..., int]
+    words: int
+    least: int
 
 
 class Entry:
@@ -44,12 +53,14 @@ class Entry:
         "nested_ns",
         "rejected_calls",
         "subcommands",
+        "uniform",
     )
 
     def __init__(self, command: Command) -> None:
         self.command = command
         self.arity = command.arity
         self.handler: Handler = command.handler or _container_without_subcommand
+        self.uniform: Uniform | None = getattr(command.handler, "uniform", None)
         self.key_mode = _key_mode(command)
         self.is_asking = self.key_mode == ONE_KEY and ASKING in command.flags
         self.key_slice = _key_slice(command) if self.key_mode == OTHER_KEYS else _KEY_SLICES[self.key_mode]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from heapq import heapify, heappush
-from itertools import chain
+from itertools import chain, islice
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from pyredis_cluster.config.events import (
@@ -474,7 +474,7 @@ class Database:
     def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
         """At most `count` keys of a slot; only in cluster mode. O(count)."""
         keys = self.slot_keys[slot] if self.slot_keys is not None else None
-        return [key for key, _ in zip(keys or (), range(count), strict=False)]
+        return list(islice(keys, min(count, len(keys)))) if keys else []
 
     def occupied_slots(self) -> list[int]:
         """The slots in which this database has keys, in ascending order; only in cluster mode.

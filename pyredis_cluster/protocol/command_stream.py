@@ -7,6 +7,8 @@ pieces are joined.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import reduce
+from operator import iadd
 
 Request = list[bytes]
 
@@ -39,6 +41,19 @@ def encode_requests(requests: Iterable[Request | bytes]) -> bytes:
             extend((headers[len(word)] if len(word) < 1024 else b"\r\n$%d\r\n" % len(word), word))
         pieces.append(b"\r\n")
     return b"".join(pieces)
+
+
+def encode_together(requests: list[Request]) -> bytes:
+    """Encode requests with a single `%`. Faster than `encode_requests` unless most have three words."""
+    words: list[bytes] = reduce(iadd, requests, [])
+    values: list[bytes | int] = [0] * (2 * len(words))
+    values[::2] = map(len, words)
+    values[1::2] = words
+    return b"".join(map(_format, map(len, requests))) % tuple(values)
+
+
+def _format(count: int) -> bytes:
+    return b"*%d\r\n" % count + b"$%d\r\n%b\r\n" * count
 
 
 def encode_request(*words: bytes) -> bytes:

@@ -26,6 +26,7 @@ from operator import iadd
 
 import hiredis
 
+from pyredis_cluster.protocol.command_stream import encode_together
 from pyredis_cluster.protocol.errors import ProtocolError
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
@@ -370,7 +371,7 @@ class RequestParser:
             reader.feed(data)
             requests = list(iter(reader.gets, _INCOMPLETE))
             b"".join(reduce(iadd, requests, []))
-            if is_plain or (set(map(type, requests)) == _LISTS and _is_canonical(data, requests)):
+            if is_plain or (set(map(type, requests)) == _LISTS and encode_together(requests) == data):
                 # Reading stops at an empty request (`*0`), because it equals the marker for incomplete data.
                 # If hiredis still has data, later requests were missed, so discard the result.
                 is_read = not reader.has_data()
@@ -382,12 +383,3 @@ class RequestParser:
             pass  # not a valid request, or not in the usual form: `StrictParser` decides
         self._hiredis = hiredis.Reader(notEnoughData=_INCOMPLETE)
         return None
-
-
-def _is_canonical(data: bytes, requests: list[Request]) -> bool:
-    """Whether `data` is the usual encoding of `requests`, byte for byte."""
-    parts: list[bytes] = []
-    for request in requests:
-        parts.append(b"*%d\r\n" % len(request))
-        parts += [b"$%d\r\n%b\r\n" % (len(argument), argument) for argument in request]
-    return b"".join(parts) == data

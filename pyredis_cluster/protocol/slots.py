@@ -6,6 +6,7 @@ Source: the hash-tag and key-distribution sections of the Redis Cluster specific
 from __future__ import annotations
 
 from binascii import crc_hqx
+from collections.abc import Sequence
 from typing import Any
 
 SLOT_COUNT = 16384
@@ -27,6 +28,13 @@ def key_slot(key: bytes) -> int:
         if end > start:
             return crc_hqx(key[start:end], 0) & _SLOT_MASK
     return crc_hqx(key, 0) & _SLOT_MASK
+
+
+def slots_of(keys: Sequence[bytes]) -> set[int]:
+    """The hash slots of all `keys`."""
+    if _OPENING_BRACE in b"".join(keys):
+        return set(map(key_slot, keys))
+    return {crc_hqx(key, 0) & _SLOT_MASK for key in keys}
 
 
 _MOST_KNOWN_KEYS = 32768
@@ -67,10 +75,7 @@ class ServedSlots(bytearray):
                     break
             else:
                 return True
-        if _OPENING_BRACE in b"".join(keys):
-            slots = set(map(key_slot, keys))
-        else:
-            slots = {crc_hqx(key, 0) & _SLOT_MASK for key in keys}
+        slots = slots_of(keys)
         slot = slots.pop()
         if slots or not self[slot]:
             return False

@@ -26,7 +26,7 @@ from pyredis_cluster.execution.interfaces.migration import (
     Migration,
     Outcome,
 )
-from pyredis_cluster.protocol.command_stream import Request, encode_requests
+from pyredis_cluster.protocol.command_stream import Request, encode_together
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
@@ -182,7 +182,7 @@ class _Target(asyncio.Protocol):
         if self._fd is None or self._is_lost or self._buffer:
             return None
         requests = [*self._preamble(request), *request.restores]
-        self._unsent = data = encode_requests(requests)
+        self._unsent = data = encode_together(requests)
         expected = b"+OK\r\n" * len(requests)
         with contextlib.suppress(OSError):  # `run` handles a full or closed socket
             self._unsent = data[os.write(self._fd, data) :]
@@ -215,7 +215,7 @@ class _Target(asyncio.Protocol):
         Raises TimeoutError, and OSError for other failures; `outcome` then has the replies received before.
         """
         preamble = self._preamble(request)
-        data = encode_requests([*preamble, *request.restores]) if self._unsent is None else self._unsent
+        data = encode_together([*preamble, *request.restores]) if self._unsent is None else self._unsent
         self._unsent = None
         self._database = _NO_DATABASE
         timeout_s = request.timeout_ms / 1000

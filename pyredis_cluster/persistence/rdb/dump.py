@@ -20,6 +20,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
+from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb import opcodes
 from pyredis_cluster.persistence.rdb.crc64 import crc64
@@ -44,6 +45,8 @@ _VERSION_OF_TYPE = {
     opcodes.TYPE_HASH_LISTPACK_EX: opcodes.REDIS_7_4_VERSION,
 }
 _VERSION_BYTES = 2
+_OLDEST_FOOTER = _OLDEST_VERSION.to_bytes(_VERSION_BYTES, "little")
+_SHORT_PAYLOAD_BYTES = 4096
 FUNCTIONS_VERSION: Final = 10
 _FOOTER = Struct("<HQ")
 _FOOTER_BYTES = _FOOTER.size
@@ -62,6 +65,9 @@ _BAD_FUNCTION = CommandError("ERR failed loading the given functions payload")
 
 def dump_payload(value: Value, *, compress: bool = True) -> bytes:
     """The payload for `value`. `compress` is the directive `rdbcompression`. O(n)."""
+    if type(value) is String:  # for speed: resharding mostly moves strings
+        data = b"\0%b%b" % (encode_string(value.data, compress), _OLDEST_FOOTER)
+        return data + crc64(data).to_bytes(opcodes.CHECKSUM_BYTES, "little")
     kind, pieces = encode_value(value, compress)
     version = _VERSION_OF_TYPE.get(kind, _OLDEST_VERSION)
     return _with_footer(bytes((kind,)) + b"".join(pieces), version)
@@ -127,6 +133,19 @@ def restore_payload(
             log(f"Internal error in RDB reading offset {error.offset} -> {error.message}")
         raise _BAD_FORMAT from None
     return value
+
+
+def short_string_in(payload: bytes) -> String | None:
+    """The value in a short, valid payload of a string that every server accepts; None for any other."""
+    if not _FOOTER_BYTES < len(payload) <= _SHORT_PAYLOAD_BYTES or payload[0] != opcodes.TYPE_STRING:
+        return None
+    version, checksum = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)
+    if version not in _OF_VALKEY_8 or crc64(payload[: -opcodes.CHECKSUM_BYTES]) != checksum:
+        return None
+    try:
+        return String(read_string(payload, 1)[0])
+    except (RdbError, IndexError):
+        return None
 
 
 def dump_functions(codes: Iterable[bytes], *, compress: bool = True) -> bytes:

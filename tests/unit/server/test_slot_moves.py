@@ -9,6 +9,9 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
+from pyredis_cluster.keyspace.types.string import String
+from pyredis_cluster.persistence.rdb.dump import dump_payload
+from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.server.net.network import Network
 from tests.support.clusters import LocalNode, until
 
@@ -61,3 +64,27 @@ async def test_only_restore_asking_needs_no_asking(pair: tuple[LocalNode, LocalN
     assert str(two.run(b"RESTORE", b"{foo}1", b"0", payload)) == moved
     assert two.run(b"RESTORE-ASKING", b"{foo}1", b"0", payload) == b"OK"
     assert str(two.run("GET {foo}1")) == moved
+
+
+@pytest.mark.parametrize("stray", [b"{foo}stray", b"{bar}stray"])
+async def test_each_request_of_a_uniform_pipeline_is_redirected_on_its_own(pair, stray) -> None:
+    one, two = pair
+    payload = dump_payload(String(b"v"))
+    keys = [*[b"{foo}new%d" % number for number in range(12)], stray]
+    for node, request, expected in (
+        (one, lambda key: [b"GET", key], [b"-ASK"] * 12 + [b"-ASK" if b"foo" in stray else b"$-1\r"]),
+        (two, lambda key: [b"SET", key, b"v"], [b"-MOV"] * 13),
+        (
+            two,
+            lambda key: [b"RESTORE-ASKING", key, b"0", payload],
+            [b"+OK\r"] * 12 + [b"+OK\r" if b"foo" in stray else b"-MOV"],
+        ),
+    ):
+        reader, writer = await asyncio.open_connection("127.0.0.1", node.port)
+        # The first request of a command is always run alone.
+        writer.write(encode_requests([request(b"{foo}first")]))
+        await reader.readline()
+        writer.write(encode_requests([request(key) for key in keys]))
+        assert [(await reader.readline())[:4] for _ in keys] == expected
+        writer.close()
+        await writer.wait_closed()
