@@ -11,7 +11,7 @@ from pyredis_cluster.keyspace.chores import Chores
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_SLICE_NS: Final = 1_500_000
+_SLICE_NS: Final = 1_000_000
 
 
 class SlicedChores(Chores):

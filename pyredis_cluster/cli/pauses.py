@@ -29,11 +29,11 @@ from pyredis_cluster.cli.preload import Preload
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
-_LONG_NS = 2_000_000
-_SURVIVALS = 3
-"""The third value of `gc.set_threshold`: how many collections of generation 1 precede a full collection.
+_LONG_NS = 1_000_000
+_SURVIVALS = (5, 3)
+"""For `gc.set_threshold`: how many collections of generation 0 precede one of 1, and of 1 a full one.
 
-With Python's default of 10, more new objects would accumulate, and each full collection would take longer.
+With Python's defaults of 10, more new objects would accumulate, and each full collection would take longer.
 """
 _MOST_LEFT = 10_000
 """How many disconnected clients `gc.freeze` may keep in memory before all objects are collected again.
@@ -62,8 +62,7 @@ class ShortCollections:
 
     def begin(self) -> None:
         """Start to watch Python's garbage collections, and let full ones run more often."""
-        young, middle, _ = gc.get_threshold()
-        gc.set_threshold(young, middle, _SURVIVALS)
+        gc.set_threshold(gc.get_threshold()[0], *_SURVIVALS)
         gc.callbacks.append(self._reported)
 
     def attend(self, server: Server) -> None:

@@ -16,14 +16,22 @@ from pyredis_cluster.commands.registry import MODULES
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.chores import Chores
 
-_FOR_FILES: Final = (
+_OURS: Final = (
+    # Modules that others import come first, so that each step is short.
+    "keyspace.types.stream",
+    "keyspace.types.sorted_set",
+    "persistence.rdb.encode_strings",
     "persistence.rdb.values",
     "persistence.rdb.encode",
     "persistence.rdb.form",
     "persistence.rdb.reader",
     "persistence.loading",
     "persistence.aof.commands_format",
+    "commands.generic",
+    "commands.scripting",
+    *(f"commands.{name}" for name in MODULES),
 )
+_FOR_INFO: Final = ("platform", "hashlib")
 
 
 class Preload:
@@ -41,6 +49,6 @@ class Preload:
 
 
 def _importing() -> Iterator[None]:
-    for module in (*(f"commands.{name}" for name in MODULES), *_FOR_FILES):
-        import_module(f"pyredis_cluster.{module}")
+    for module in (*(f"pyredis_cluster.{name}" for name in _OURS), *_FOR_INFO):
+        import_module(module)
         yield
