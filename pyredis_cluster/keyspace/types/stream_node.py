@@ -172,7 +172,8 @@ class StreamNode:
         most_bytes = limits.stream_node_max_bytes
         if not 0 < most_bytes < MAX_NODE_BYTES:
             most_bytes = MAX_NODE_BYTES
-        self._estimate_size()
+        if self._most_bytes + text_bytes >= most_bytes:
+            self._estimate_size()
         return self._most_bytes + text_bytes < most_bytes or self.size_bytes + text_bytes < most_bytes
 
     def _estimate_size(self) -> None:

@@ -10,6 +10,7 @@ import pytest
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.stream_id import MAX_ID, MIN_ID, StreamId, next_id, previous_id
+from pyredis_cluster.keyspace.types.stream_node import StreamNode
 from pyredis_cluster.protocol.reply import encode
 
 Entry = tuple[StreamId, tuple[bytes, ...]]
@@ -138,3 +139,14 @@ def test_neighbours_of_ids() -> None:
     for low, high in (((1, 2), (1, 3)), ((1, highest), (2, 0)), (MAX_ID, MIN_ID)):
         assert next_id(low) == high
         assert previous_id(high) == low
+
+
+@pytest.mark.parametrize("most_bytes", [0, 4096])
+def test_a_node_without_a_limit_of_entries_is_not_measured_for_each_entry(monkeypatch, most_bytes) -> None:
+    measured = []
+    estimate = StreamNode._estimate_size
+    monkeypatch.setattr(StreamNode, "_estimate_size", lambda node: measured.append(estimate(node)))
+    limits = EncodingLimits(stream_node_max_entries=0, stream_node_max_bytes=most_bytes)
+    node = StreamNode((1, 0), (b"f",))
+    assert all(node.append((1, number), (b"f", b"v"), limits) for number in range(200))
+    assert len(measured) < 10
