@@ -25,8 +25,15 @@ from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.crc64 import crc64
 from pyredis_cluster.persistence.rdb.errors import EmptyValueError, short_read
 from pyredis_cluster.persistence.rdb.errors import RdbError as RdbError
-from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS, read_compressed, read_length, read_string
-from pyredis_cluster.persistence.rdb.values import load_value, module_name
+from pyredis_cluster.persistence.rdb.strings import (
+    SMALL_INTEGERS,
+    read_compressed,
+    read_length,
+    read_string,
+    unpack_int16,
+    unpack_int32,
+)
+from pyredis_cluster.persistence.rdb.values import LOADERS, load_value, module_name
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -270,14 +277,12 @@ class RdbReader:
                         data = window[begin:position]
                     elif head == 0xC3:
                         data, position = read_compressed(window, position)
-                    elif head == 0xC2:
-                        begin = position + 1
+                    elif head == 0xC2 and position + 5 <= size:
+                        data = b"%d" % unpack_int32(window, position + 1)[0]
                         position += 5
-                        data = b"%d" % from_bytes(window[begin:position], "little", signed=True)
-                    elif head == 0xC1:
-                        begin = position + 1
+                    elif head == 0xC1 and position + 3 <= size:
+                        data = b"%d" % unpack_int16(window, position + 1)[0]
                         position += 3
-                        data = b"%d" % from_bytes(window[begin:position], "little", signed=True)
                     elif head == 0xC0:
                         data = integers[window[position + 1]]
                         position += 2
@@ -288,9 +293,12 @@ class RdbReader:
                     value = String(data)
                 elif kind < first_opcode:
                     key, position = read_string(window, position + 1)
-                    value, position = load_value(
-                        kind, window, position, limits, version=version, now_ms=now_ms
-                    )
+                    if kind in LOADERS:  # saves the call of `load_value`
+                        value, position = LOADERS[kind](window, position, limits)
+                    else:
+                        value, position = load_value(
+                            kind, window, position, limits, version=version, now_ms=now_ms
+                        )
                 elif kind == opcodes.OPCODE_IDLE:
                     idle_s, position = read_length(window, position + 1)
                     continue

@@ -33,8 +33,8 @@ from pyredis_cluster.persistence.rdb.opcodes import (
 SMALL_INTEGERS = tuple(b"%d" % number for number in (*range(128), *range(-128, 0)))
 """The decimal text of each signed 8-bit integer. The index is the byte that stores the integer."""
 
-_unpack_int16 = Struct("<h").unpack_from
-_unpack_int32 = Struct("<i").unpack_from
+unpack_int16 = Struct("<h").unpack_from
+unpack_int32 = Struct("<i").unpack_from
 
 
 def read_length(data: bytes, position: int) -> tuple[int, int]:
@@ -83,7 +83,7 @@ def _read_integer(data: bytes, position: int, head: int) -> tuple[bytes, int]:
         end = position + (3 if head == ENCODED_INT16 else 5)
         if end > len(data):
             raise short_read(position)
-        return b"%d" % (_unpack_int16 if head == ENCODED_INT16 else _unpack_int32)(data, position + 1)[0], end
+        return b"%d" % (unpack_int16 if head == ENCODED_INT16 else unpack_int32)(data, position + 1)[0], end
     raise RdbError(f"Unknown RDB string encoding type {head & 63}", position)
 
 
@@ -124,11 +124,11 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
             start = position + 2
             position = start + ((head & 63) << 8 | data[position + 1])
         elif head == ENCODED_INT32 and position + 5 <= size:
-            append(b"%d" % _unpack_int32(data, position + 1)[0])
+            append(b"%d" % unpack_int32(data, position + 1)[0])
             position += 5
             continue
         elif head == ENCODED_INT16 and position + 3 <= size:
-            append(b"%d" % _unpack_int16(data, position + 1)[0])
+            append(b"%d" % unpack_int16(data, position + 1)[0])
             position += 3
             continue
         elif head == ENCODED_INT8:
