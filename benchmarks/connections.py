@@ -41,21 +41,20 @@ def _connect(program: Program, clients: int, group_size: int) -> Times:
         return time.perf_counter() - started_s, cpu_s(server.pid) - before_s
 
 
+def measure(program: Program, clients: int) -> dict[str, Times]:
+    """The times that so many clients take to connect to a new server, in each way."""
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    return {f"{clients:,} clients, {how}": _connect(program, clients, size) for how, size in _GROUPS.items()}
+
+
 @click.command()
 @baseline_option
 @runs_option
 @click.option("--clients", default=8000, show_default=True, type=click.IntRange(1, 9999))
 def main(baseline: str, runs: int, clients: int) -> None:
     """Compare connecting with a real server, and print the results as Markdown."""
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-
-    def measure(program: Program) -> dict[str, Times]:
-        return {
-            f"{clients:,} clients, {how}": _connect(program, clients, size) for how, size in _GROUPS.items()
-        }
-
-    print_table(baseline, medians(baseline, runs, measure))
+    print_table(baseline, medians(baseline, runs, lambda program: measure(program, clients)))
 
 
 if __name__ == "__main__":

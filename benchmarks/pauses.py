@@ -103,7 +103,8 @@ def _pauses(client: _Client, keys: int) -> Iterator[tuple[str, Times]]:
     )
 
 
-def _measure(program: Program, keys: int) -> dict[str, Times]:
+def measure(program: Program, keys: int) -> dict[str, Times]:
+    """The longest pause of a new server in each situation. Turn the garbage collector off first."""
     with (
         start_server(program) as server,
         socket.create_connection(("127.0.0.1", server.port), _LIMIT_S) as connection,
@@ -119,7 +120,7 @@ def _measure(program: Program, keys: int) -> dict[str, Times]:
 def main(baseline: str, runs: int, keys: int) -> None:
     """Compare the longest pauses with those of a real server, and print the results as Markdown."""
     gc.disable()  # a pause of this process would count as one of the server
-    print_table(baseline, medians(baseline, runs, lambda program: _measure(program, keys)), in_ms=True)
+    print_table(baseline, medians(baseline, runs, lambda program: measure(program, keys)), in_ms=True)
 
 
 if __name__ == "__main__":

@@ -48,10 +48,8 @@ class Dataset:
     make: Callable[[RawClient, int], None]
 
 
-DATASETS = (
-    Dataset("small strings", 1_000_000, _small_strings),
-    Dataset("mixed keys", 100_000, _mixed),
-)
+MIXED = Dataset("mixed keys", 100_000, _mixed)
+DATASETS = (Dataset("small strings", 1_000_000, _small_strings), MIXED)
 
 
 @dataclass
@@ -65,7 +63,7 @@ class Times:
     """The duration of each GET that was sent during a background save, for all runs together."""
 
 
-def _measure(program: Program, files: Path, keys: int, times: Times) -> None:
+def measure(program: Program, files: Path, keys: int, times: Times) -> None:
     """Save and load the data once with this server, and add the results to `times`.
 
     The time for loading is read from the log, because asking the server by requests would slow it down.
@@ -112,7 +110,7 @@ def _background_save(client: RawClient, keys: int, get_s: list[float]) -> float:
             return time.perf_counter() - started
 
 
-def _make_file(program: Program, dataset: Dataset, keys: int, directory: Path) -> int:
+def make_file(program: Program, dataset: Dataset, keys: int, directory: Path) -> int:
     """Write the dataset to a server, and save its file to `directory`. Returns the size in bytes."""
     with start_server(program) as server:
         with server.connect(timeout_s=_TIMEOUT_S) as client:
@@ -156,11 +154,11 @@ def main(baseline: str, runs: int, share: float) -> None:
         keys = max(int(dataset.keys * share), 1)
         times = {program.name: Times() for program in programs}
         with tempfile.TemporaryDirectory() as directory:
-            size = _make_file(real, dataset, keys, Path(directory))
+            size = make_file(real, dataset, keys, Path(directory))
             for run in range(runs):
                 # Reverse the order in every second run, in case it is an advantage to run later.
                 for program in programs if run % 2 == 0 else programs[::-1]:
-                    _measure(program, Path(directory), keys, times[program.name])
+                    measure(program, Path(directory), keys, times[program.name])
         title = f"{keys:,} {dataset.title} ({size / 1e6:.0f} MB)"
         rows += _rows(title, times[baseline], times[OURS])
         latencies += [f"{dataset.title}, {name}: {_percentiles(times[name])}" for name in times]

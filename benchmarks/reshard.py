@@ -102,7 +102,8 @@ class _Cluster:
         return sum(cpu_s(server.pid) for server in self._servers)
 
 
-def _measure(program: Program, divisor: int) -> dict[str, Times]:
+def measure(program: Program, divisor: int = 1) -> dict[str, Times]:
+    """The times of all runs of redis-cli, with the numbers of slots and keys divided by `divisor`."""
     slots, keys, broken = _SLOTS // divisor, _KEYS // divisor, _BROKEN_SLOTS // divisor
     results: dict[str, Times] = {}
     for appendonly, suffix in (("no", ""), ("yes", ", `appendonly yes`")):
@@ -126,8 +127,8 @@ def main(baseline: str, runs: int, quick: bool) -> None:
     """Compare resharding with a real cluster, and print the results as Markdown."""
     if shutil.which("redis-cli") is None:
         raise click.ClickException("redis-cli is not on this machine")
-    measure = functools.partial(_measure, divisor=10 if quick else 1)
-    print_table(baseline, medians(baseline, 1 if quick else runs, measure))
+    scaled = functools.partial(measure, divisor=10 if quick else 1)
+    print_table(baseline, medians(baseline, 1 if quick else runs, scaled))
 
 
 if __name__ == "__main__":

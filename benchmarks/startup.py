@@ -28,13 +28,16 @@ from tests.support.program import started
 from tests.support.servers import Program, find_real_servers, our_program, start_server
 
 NODES = 6
+FIRST_CLUSTER = "`Cluster`, the first of a process"
 _LIMIT_S = 120.0
 _TUNED = ("--repl-diskless-sync-delay", "0", "--cluster-node-timeout", "1000")
 _MEMORY = re.compile(r"^(Rss|Pss):\s+(\d+) kB", re.MULTILINE)
 
 _IN_PROCESS = """
-import asyncio, json, os, time
+import asyncio, json, time
+started = time.perf_counter()
 from pyredis_cluster import Cluster
+imported = time.perf_counter() - started
 
 async def main():
     took = []
@@ -52,7 +55,7 @@ async def main():
                 before = time.perf_counter()
                 await cluster.reset()
                 resets.append(time.perf_counter() - before)
-    print(json.dumps([took[0], took[1], sorted(resets)[len(resets) // 2]]), flush=True)
+    print(json.dumps([imported, took[0], took[1], sorted(resets)[len(resets) // 2]]), flush=True)
 
 asyncio.run(main())
 """
@@ -101,10 +104,11 @@ def _up(words: Sequence[str], figures: Figures) -> None:
             process.wait()
 
 
-def _in_process(*all_figures: Figures) -> None:
+def in_process() -> dict[str, float]:
+    """The seconds that a new process takes to import `Cluster`, to start two, and to reset one."""
     done = subprocess.run([sys.executable, "-c", _IN_PROCESS], capture_output=True, text=True, check=True)
-    for figures, seconds in zip(all_figures, json.loads(done.stdout), strict=True):
-        figures.ready_s.append(seconds)
+    names = ("importing `Cluster`", FIRST_CLUSTER, "`Cluster`, the next", "reset")
+    return dict(zip(names, json.loads(done.stdout), strict=True))
 
 
 def _row(name: str, figures: Figures) -> str:
@@ -133,9 +137,8 @@ def main(baseline: str, runs: int) -> None:
         _real(real, _TUNED, figures(f"{baseline}, tuned"))
         _up((), figures("`up`"))
         _up(("--processes",), figures("`up --processes`"))
-        _in_process(
-            figures("`Cluster`, the first of a process"), figures("`Cluster`, the next"), figures("reset")
-        )
+        for name, seconds in in_process().items():
+            figures(name).ready_s.append(seconds)
     resets = ways.pop("reset")
     click.echo(f"{machine()}.\n\n| six nodes | seconds | RSS MB | PSS MB |\n|---|---:|---:|---:|")
     for name, each in ways.items():
