@@ -43,7 +43,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _import_asyncio_without_tls() -> None:
     """Import asyncio as if Python had no `ssl` module, which takes a tenth of the time to start.
 
-    The server does not use asyncio's TLS. It has its own, and imports `ssl` if the configuration needs it.
+    asyncio then has no TLS in this process. The server has its own, and imports `ssl` if it needs that.
     """
     if "ssl" not in sys.modules:
         sys.modules["ssl"] = None  # type: ignore[assignment]

@@ -24,7 +24,6 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.chores import SlicedChores
-from pyredis_cluster.cli.preload import Preload
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -68,11 +67,10 @@ class ShortCollections:
     def attend(self, server: Server) -> None:
         """Set up `server` so that memory management delays its clients only briefly.
 
-        Long tasks, such as freeing large tables and importing modules, then run in short steps, and garbage
-        is collected frequently while many keys change.
+        Long tasks, such as freeing large tables, then run in short steps, and garbage is collected frequently
+        while many keys change.
         """
-        chores = server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
-        server.cron.every(0, Preload(chores).tick)
+        server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)
 
     def _collect_new(self) -> None:

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from importlib import import_module
+from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.registry import MODULES
 
 if TYPE_CHECKING:
-    from pyredis_cluster.keyspace.chores import Chores
+    from pyredis_cluster.server.server import Server
 
 _OURS: Final = (
     # Modules that others import come first, so that each step is short.
@@ -34,18 +35,16 @@ _OURS: Final = (
 _FOR_INFO: Final = ("platform", "hashlib")
 
 
-class Preload:
-    """Gives `chores` the task of importing the modules, one in each step."""
+def preload_soon(server: Server) -> None:
+    """Import the modules as a long task of `server`, one in each step. This needs `Keyspace.chores`."""
+    ticks = count(1)
 
-    def __init__(self, chores: Chores) -> None:
-        self._chores = chores
-        self._ticks = 0
+    def tick(now_ms: int) -> None:
+        # The first tick comes as soon as the server is ready. Leave the time until the next one to clients.
+        if next(ticks) == 2 and (chores := server.state.keyspace.chores) is not None:
+            chores.add(_importing())
 
-    def tick(self, now_ms: int) -> None:
-        """Called `hz` times a second once the server is ready. Until the second call, clients get the CPU."""
-        self._ticks += 1
-        if self._ticks == 2:
-            self._chores.add(_importing())
+    server.cron.every(0, tick)
 
 
 def _importing() -> Iterator[None]:

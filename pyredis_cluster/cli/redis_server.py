@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.crash_report import report_crashes
 from pyredis_cluster.cli.pauses import ShortCollections
+from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.texts import HELP, NO_MEMORY_TEST, SYSTEM_IS_FINE, VERSION, version_line
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.config import Config
@@ -269,7 +270,7 @@ def handle_signals(
 
 
 def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
-    """Set up the process for its only server: garbage collection, SIGCONT, and reports of crashes.
+    """Set up the process for its only server: garbage collection, imports, SIGCONT, reports of crashes.
 
     Call this before starting the server: at its start, a server applies `oom-score-adj` only if it is marked
     as the only one in the process.
@@ -279,6 +280,7 @@ def own_process(loop: asyncio.AbstractEventLoop, server: Server) -> None:
     collections = ShortCollections(loop, [server])
     collections.attend(server)
     collections.begin()
+    preload_soon(server)
     report_crashes(server.config, server.log)
 
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.pauses import ShortCollections
+from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.redis_server import handle_continuing, limit_clients
 from pyredis_cluster.cli.up_data import UpServer
 from pyredis_cluster.cli.up_group import found_group, sentinel_config
@@ -188,6 +189,7 @@ class LocalFleet:
             config, network.loop, network=network, log=log, clock=self._clock, may_fail=self._may_fail
         )
         self._collections.attend(server)
+        preload_soon(server)
         server.shows_logo = config.flag("always-show-logo")
         if server.state.faults is not None:
             server.state.faults.server_group = self._server_group

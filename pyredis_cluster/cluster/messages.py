@@ -301,7 +301,7 @@ def _decode_gossip(data: bytes, count: int, extension_count: int) -> Gossip:
     if len(data) < end:
         raise BusProtocolError(f"message of {len(data)} bytes has no room for {count} gossip entries")
     entries = [_decode_entry(data[at : at + GOSSIP.size]) for at in range(HEADER_BYTES, end, GOSSIP.size)]
-    decode_extensions = _known_extensions if len(data) - end <= _CACHED_BYTES else _decode_extensions
+    decode_extensions = _cached_extensions if len(data) - end <= _CACHED_BYTES else _decode_extensions
     extensions, size = decode_extensions(data[end:], extension_count)
     _expect(data, end + size)
     return Gossip(tuple(entries), extensions)
@@ -319,7 +319,7 @@ def _decode_entry(data: bytes) -> GossipEntry:
 
 
 @lru_cache(maxsize=_CACHED)
-def _known_extensions(data: bytes, count: int) -> tuple[Extensions, int]:
+def _cached_extensions(data: bytes, count: int) -> tuple[Extensions, int]:
     return _decode_extensions(data, count)
 
 

@@ -224,8 +224,11 @@ class CommandTable:
         """The entry for a request that is not in `fast` but may skip the checks of `gate.py`, else None.
 
         That is the first request with its spelling, and CLUSTER SETSLOT or GETKEYSINSLOT, which resharding
-        sends for each slot. The number of arguments must be valid.
+        sends for each slot. The number of arguments must be valid. The first use of a command is left to
+        `gate.py`, where the time to import its handler does not count as that of a command.
         """
+        if self._names.get(argv[0].lower()) not in self._made:
+            return None
         entry = self.find(argv)
         if entry is None or not (entry.command.name in _DIRECT_SUBCOMMANDS or argv[0] in self.fast):
             return None

@@ -61,7 +61,6 @@ def run_uniform(
         len(requests) < uniform.least
         or session.gate
         or keyspace.observer is not None
-        or (keyspace.unsettled and (keyspace.unsettled != RECORDING or call.db is not propagation.db))
         or len(requests[0]) != uniform.words
         or requests[0][0] != requests[-1][0]
     ):
@@ -74,6 +73,9 @@ def run_uniform(
         return 0
     served = server.served_slots
     if served is not None and not session.obeys and not _is_served(session, entry, served, columns[0]):
+        return 0
+    # Check this last, because looking for a key in a migrating slot can expire it, which is propagated.
+    if keyspace.unsettled and (keyspace.unsettled != RECORDING or call.db is not propagation.db):
         return 0
     dirty = keyspace.dirty
     count = uniform.run(call, session.out, *columns)
@@ -97,6 +99,6 @@ def _is_served(session: Session, entry: Entry, served: ServedSlots, keys: Column
     if all(map(served.__getitem__, slots)):
         served.remember(keys[-1])
         return True
-    # While a slot is imported, the first key stands for all. In a migrating slot that is not so, but there
-    # RESTORE-ASKING is only allowed for a key that exists, at which its handler stops.
+    # The first key stands for all, unless the slot is migrating to another node. Then RESTORE-ASKING is only
+    # allowed for a key that exists, at which its handler stops.
     return entry.is_asking and len(slots) == 1 and is_imported(session, entry, keys[0])

@@ -259,6 +259,8 @@ class Harness:
         self.state = ServerState(
             commands_for(config.version), config, self.host, self.clock, random.Random(seed)
         )
+        # Make all entries now. Otherwise the first request of each command would take the slow path.
+        self.state.table.all_entries()
         self.state.served_slots = ServedSlots(b"\1" * 16384) if config.flag("cluster-enabled") else None
         self.effects: list[list[bytes]] = []
         self.client = self.connect()

@@ -73,3 +73,11 @@ def test_settings_and_names_apply_to_commands_that_are_used_later():
     assert entry is table.find_declared([b"config", b"get"])
     assert entry.command.name == "config|get"
     assert entry.latency_counts is not entry.histogram
+
+
+def test_the_first_use_of_a_command_is_left_to_the_gate():
+    """Otherwise the time to import its handler would count as that of the command before it."""
+    table = CommandTable(COMMANDS)
+    assert table.find_direct([b"get", b"key"]) is None
+    assert table.used_entries() == []
+    assert table.find([b"GET", b"key"]) is table.find_direct([b"get", b"key"])

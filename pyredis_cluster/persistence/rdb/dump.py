@@ -52,6 +52,7 @@ _FOOTER = Struct("<HQ")
 _FOOTER_BYTES = _FOOTER.size
 
 _OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
+_ALWAYS_ACCEPTED: Final = _OF_VALKEY_8
 _OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
 _USUAL: Final = _OF_VALKEY_9 | {0, opcodes.REDIS_7_4_VERSION}
 _KNOWN: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
@@ -140,7 +141,7 @@ def short_string_in(payload: bytes) -> String | None:
     if not _FOOTER_BYTES < len(payload) <= _SHORT_PAYLOAD_BYTES or payload[0] != opcodes.TYPE_STRING:
         return None
     version, checksum = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)
-    if version not in _OF_VALKEY_8 or crc64(payload[: -opcodes.CHECKSUM_BYTES]) != checksum:
+    if version not in _ALWAYS_ACCEPTED or crc64(payload[: -opcodes.CHECKSUM_BYTES]) != checksum:
         return None
     try:
         return String(read_string(payload, 1)[0])

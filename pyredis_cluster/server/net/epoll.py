@@ -66,6 +66,9 @@ class Poller:
             self._selector.poller = self
             self._epoll.register(self._selector, _EPOLLIN)
         self._loop_event = (self._selector.fileno() if self._selector else -1, _EPOLLIN)
+        """What epoll reports if sockets of a `ServingLoop` are ready."""
+        self._is_loop_ahead = False
+        """Whether ready sockets were left waiting, so that the event loop could serve its own first."""
 
     def add(self, transport: EpollTransport, fd: int) -> None:
         """Watch a socket for received data."""
@@ -120,54 +123,69 @@ class Poller:
             each()
 
     def serve(self, timeout_s: float | None = 0) -> bool:
-        """Serve all ready sockets in groups: read and run the requests of a group, then send its replies.
+        """Serve the ready sockets, after waiting up to `timeout_s` for the first one.
 
-        Replies are sent together because waking the client process is expensive, and only the first reply has
-        to wake it. The method polls again while sockets are ready, up to a limit, because an iteration of the
-        event loop costs as much as a request.
-
-        Waits up to `timeout_s` for the first socket. Returns whether sockets of a `ServingLoop` are ready.
+        While several sockets are ready at a time, the method polls again, up to a limit, because an iteration
+        of the event loop costs as much as a request. Returns whether sockets of a `ServingLoop` are ready.
         """
-        poll = self._epoll.poll
-        find = self._transports.get
-        ready = poll(timeout_s)
+        ready = self._epoll.poll(timeout_s)
         end_s = monotonic() + _DISPATCH_S
         for _ in range(_ROUNDS_PER_DISPATCH):
-            if not ready:
-                return False
-            self.rounds += 1
-            count = len(ready)
-            for start in range(0, count, _SOCKETS_PER_ROUND):
-                unsent: list[tuple[EpollTransport, Data]] = []
-                self.unsent = unsent
-                for fd, events in ready[start : start + _SOCKETS_PER_ROUND]:
-                    transport = find(fd)
-                    if transport is None:
-                        continue
-                    try:
-                        if events == _EPOLLIN:
-                            transport.read_ready()
-                        else:
-                            transport.ready(events)
-                    except Exception as error:
-                        # Close only this connection: the other sockets of the group must still be served.
-                        transport.fail(error)
-                self.unsent = None
-                if self.due:
-                    self._call_due()
-                if count <= _FEW_SOCKETS:
-                    # epoll reports the sockets that were just read ahead of all others until it is polled
-                    # again. Poll before sending the replies, so that the next requests of the clients are
-                    # reported in order of arrival.
-                    poll(0)
-                for transport, data in unsent:
-                    transport.write(data)
             if self._loop_event in ready:
+                self._serve_before_loop(ready)
                 return True
-            if count == 1 or monotonic() > end_s:
+            self._is_loop_ahead = False
+            if ready:
+                self._serve_round(ready)
+            if len(ready) <= 1 or monotonic() > end_s:
                 break
-            ready = poll(0)
+            ready = self._epoll.poll(0)
         return False
+
+    def _serve_before_loop(self, ready: list[tuple[int, int]]) -> None:
+        """Serve the sockets that were ready before the event loop's own, to keep the order of arrival.
+
+        So a request sees the clients that connected before it, and the writes that a primary has sent. The
+        other sockets wait only once, or a busy stream from the primary would hold them up for good.
+        """
+        place = ready.index(self._loop_event)
+        self._is_loop_ahead = not self._is_loop_ahead and place < len(ready) - 1
+        self._serve_round(ready[:place] if self._is_loop_ahead else ready)
+
+    def _serve_round(self, ready: list[tuple[int, int]]) -> None:
+        """Serve sockets in groups: read and run the requests of a group, then send its replies.
+
+        Replies are sent together because waking the client process is expensive, and only the first reply has
+        to wake it.
+        """
+        self.rounds += 1
+        find = self._transports.get
+        count = len(ready)
+        for start in range(0, count, _SOCKETS_PER_ROUND):
+            unsent: list[tuple[EpollTransport, Data]] = []
+            self.unsent = unsent
+            for fd, events in ready[start : start + _SOCKETS_PER_ROUND]:
+                transport = find(fd)
+                if transport is None:
+                    continue
+                try:
+                    if events == _EPOLLIN:
+                        transport.read_ready()
+                    else:
+                        transport.ready(events)
+                except Exception as error:
+                    # Close only this connection: the other sockets of the group must still be served.
+                    transport.fail(error)
+            self.unsent = None
+            if self.due:
+                self._call_due()
+            if count <= _FEW_SOCKETS:
+                # epoll reports the sockets that were just read ahead of all others until it is polled again.
+                # Poll before sending the replies, so that the next requests of the clients are reported in
+                # order of arrival.
+                self._epoll.poll(0)
+            for transport, data in unsent:
+                transport.write(data)
 
 
 class _Selector(selectors.DefaultSelector):
@@ -176,9 +194,15 @@ class _Selector(selectors.DefaultSelector):
     poller: Poller | None = None
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        if self.poller is None:
+        poller = self.poller
+        if poller is None:
             return super().select(timeout)
-        return super().select(0) if self.poller.serve(timeout) else []
+        try:
+            if not poller.serve(timeout):
+                return []
+        except Exception as error:  # report it and go on, as the event loop does for a callback
+            poller.loop.call_exception_handler({"message": "Failure in serving sockets", "exception": error})
+        return super().select(0)
 
 
 class ServingLoop(asyncio.SelectorEventLoop):

@@ -88,3 +88,24 @@ async def test_each_request_of_a_uniform_pipeline_is_redirected_on_its_own(pair,
         assert [(await reader.readline())[:4] for _ in keys] == expected
         writer.close()
         await writer.wait_closed()
+
+
+async def test_an_expired_key_is_deleted_before_a_uniform_pipeline_restores_it(pair) -> None:
+    one, _ = pair
+    state = one.server.state
+    state.keyspace.active_expire_enabled = False
+    payload = dump_payload(String(b"v"))
+    requests = [[b"RESTORE-ASKING", b"{foo}new%d" % number, b"0", payload] for number in range(4)]
+    one.run("CLUSTER", "SETSLOT", str(SLOT), "MIGRATING", one.cluster.my_id)
+    one.run("SET {foo}new0 old")
+    state.keyspace.databases[0].set_expire(b"{foo}new0", 1)
+    state.table.find(requests[0])
+    batches = []
+    state.propagation.attach(batches.append)
+    reader, writer = await asyncio.open_connection("127.0.0.1", one.port)
+    writer.write(encode_requests(requests))
+    assert await reader.readexactly(20) == b"+OK\r\n" * 4
+    stream = b"".join(batch.wire() for batch in batches)
+    assert 0 <= stream.find(b"DEL") < stream.find(b"RESTORE")
+    writer.close()
+    await writer.wait_closed()

@@ -105,3 +105,43 @@ def test_a_serving_loop_serves_all_pollers_and_its_own_sockets_timers_and_thread
 
     with asyncio.Runner(loop_factory=ServingLoop) as runner:
         runner.run(main())
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_serving_loop_keeps_the_order_of_arrival_and_starves_no_socket(order) -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        poller = Poller(loop)
+        received: list[bytes] = []
+        (client, client_end), (primary, primary_end) = socket.socketpair(), socket.socketpair()
+        EpollTransport(poller, client_end, Receiver(received.append))
+        # The loop reads one byte at a time, so its socket stays ready, like a busy stream.
+        loop.add_reader(primary_end, lambda: received.append(primary_end.recv(1)))
+        for peer, data in ((primary, b"123456"), (client, b"request"))[::order]:
+            peer.send(data)
+        await until(lambda: len(received) == 7)
+        assert received.index(b"request") == (1 if order == 1 else 0)
+        loop.remove_reader(primary_end)
+        for each in (poller, client, primary, primary_end):
+            each.close()
+
+    with asyncio.Runner(loop_factory=ServingLoop) as runner:
+        runner.run(main())
+
+
+def test_a_serving_loop_goes_on_after_a_failure_between_requests_and_replies() -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        failures = []
+        loop.set_exception_handler(lambda loop, context: failures.append(context["exception"]))
+        poller = Poller(loop)
+        peer, end = socket.socketpair()
+        EpollTransport(poller, end, Receiver(lambda data: poller.due.setdefault(lambda: 1 / 0)))
+        peer.send(b"request")
+        await until(lambda: bool(failures))
+        assert isinstance(failures[0], ZeroDivisionError)
+        poller.close()
+        peer.close()
+
+    with asyncio.Runner(loop_factory=ServingLoop) as runner:
+        runner.run(main())
