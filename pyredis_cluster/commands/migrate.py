@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from dataclasses import field
-from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.generic import generic
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.command import WRITE, Category
+from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
 from pyredis_cluster.execution.keyspec import ACCESS, DELETE, INCOMPLETE, RW, KeyRange, KeyWord
 from pyredis_cluster.execution.later_reply import LaterReply
 from pyredis_cluster.persistence.rdb.dump import dump_payload
@@ -18,9 +18,6 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply, Status
 from pyredis_cluster.records import record
-
-if TYPE_CHECKING:
-    from pyredis_cluster.execution.interfaces.migration import Outcome
 
 _NO_KEY = Status(b"NOKEY")
 _KEY_MUST_BE_EMPTY = CommandError(
@@ -138,9 +135,6 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     matched = _LEADING_INTEGER.match(argv[2])
     port = int(matched[1]) if matched else 0
     timeout_ms = timeout_ms if timeout_ms > 0 else _DEFAULT_TIMEOUT_MS
-    # Imported only when needed, so that a server starts faster.
-    from pyredis_cluster.execution.interfaces.migration import Migration
-
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
     moving = _Moving(call, [] if options.copies else [each[1] for each in restores])
     started_ns = server.monotonic_ns()
