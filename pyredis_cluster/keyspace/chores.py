@@ -40,13 +40,17 @@ def freeing(*tables: Table) -> Iterator[None]:
             yield
 
 
-def refilling(deadlines: list[tuple[int, bytes]], tables: list[dict[bytes, int]]) -> Iterator[None]:
+def refilling(
+    deadlines: list[tuple[int, bytes]], tables: list[dict[bytes, int]], chores: Chores
+) -> Iterator[None]:
     """Push the keys of `tables` with their expiry times onto the heap `deadlines`. Yields after each batch.
 
     The tables may change between two batches.
     """
     for expires in tables:
         keys = list(expires)
+        if len(keys) >= MANY_KEYS:
+            chores.table_created()
         while keys:
             for key in keys[-_KEYS_PER_STEP:]:
                 if key in expires:

@@ -349,7 +349,7 @@ class Database:
         chores.table_created()
         # One after the other: if as many objects were freed as created, Python would start no garbage
         # collection, and the new entries would all wait for a long one.
-        chores.add(chain(refilling(self.deadlines, dicts_of(self.expires)), freeing(outdated)))
+        chores.add(chain(refilling(self.deadlines, dicts_of(self.expires), chores), freeing(outdated)))
 
     def remove_expire(self, key: bytes) -> bool:
         """Remove the expiry time of `key`. Returns whether it had one. O(1)."""
