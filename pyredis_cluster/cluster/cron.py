@@ -46,7 +46,8 @@ def next_tick_ms(state: ClusterState) -> int:
 def tick(state: ClusterState) -> None:
     """Reconnect, ping, detect failures, fail over, and update the cluster state. Source: clusterCron."""
     for node in list(state.nodes.values()):
-        _reconnect(state, node)
+        if node.link is None or node.flags & wire.HANDSHAKE:
+            _reconnect(state, node)
     _ping_random_node(state)
     suspected = False
     for node in state.nodes.values():
@@ -106,12 +107,10 @@ def _watch(state: ClusterState, node: KnownNode) -> bool:
     """
     now_ms = state.now_ms
     timeout_ms = state.settings.node_timeout_ms
-    ping_delay_ms = now_ms - node.ping_sent_ms
-    # Any data counts as a sign of life: under heavy PUBLISH traffic a PONG may be late.
-    data_delay_ms = now_ms - node.data_received_ms
-    silent = min(ping_delay_ms, data_delay_ms) > timeout_ms / 2
     link = node.link
-    if link is not None and node.ping_sent_ms and silent and now_ms - link.created_ms > timeout_ms:
+    # Any data counts as a sign of life: under heavy PUBLISH traffic a PONG may be late.
+    silence_ms = now_ms - max(node.ping_sent_ms, node.data_received_ms) if node.ping_sent_ms else 0
+    if silence_ms > timeout_ms / 2 and link is not None and now_ms - link.created_ms > timeout_ms:
         # The connection may be broken, not the node: open another one.
         state.drop_link(link)
         link = None
@@ -124,9 +123,7 @@ def _watch(state: ClusterState, node: KnownNode) -> bool:
         # During CLUSTER FAILOVER, the replica waits for this node's replication offset. A PING contains it.
         send_ping(state, link, MessageType.PING)
         return False
-    if not node.ping_sent_ms or min(ping_delay_ms, data_delay_ms) <= timeout_ms:
-        return False
-    if not become_suspected(node):
+    if silence_ms <= timeout_ms or not become_suspected(node):
         return False
     if state.size == 1 and state.myself.is_primary:
         # The quorum for FAIL is normally checked when a failure report of another primary arrives. If only

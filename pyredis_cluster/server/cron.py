@@ -62,7 +62,9 @@ class Cron:
         started_ns = self._monotonic_ns()
         now_ms = self._now_ms()
         for periodic in self._tasks:
-            if now_ms >= periodic.due_ms or now_ms < periodic.last_ms:
+            if not periodic.interval_ms:
+                periodic.task(now_ms)
+            elif now_ms >= periodic.due_ms or now_ms < periodic.last_ms:
                 periodic.last_ms = now_ms
                 periodic.due_ms = now_ms + periodic.interval_ms
                 periodic.task(now_ms)

@@ -36,6 +36,10 @@ _FEW_SOCKETS = 3
 A few sockets may all belong to one client that relies on the order of its requests across them.
 """
 
+_LONG_WAIT_S = 0.05
+_SLACK_S = 0.002
+"""A long wait for a timer lasts this much longer, so that the timers of idle servers share one wake-up."""
+
 _EPOLLIN = 1
 _EPOLLOUT = 4
 """The values of `select.EPOLLIN` and `EPOLLOUT`, which Python defines only on platforms with epoll."""
@@ -197,6 +201,8 @@ class _Selector(selectors.DefaultSelector):
         poller = self.poller
         if poller is None:
             return super().select(timeout)
+        if timeout is not None and timeout > _LONG_WAIT_S:
+            timeout += _SLACK_S
         try:
             if not poller.serve(timeout):
                 return []
