@@ -5,7 +5,7 @@ time: writing an RDB file, rewriting the AOF, a full sync, or sending the keys o
 
 Sockets are served between slices. In an idle server a slice takes a millisecond. If requests have arrived
 since the last slice, the next slice takes half of the time that has passed since then, but at least 0.25 and
-at most 3 milliseconds. So the job gets about a third of the time, and finishes even if clients send requests
+at most 1.5 ms. So the job gets up to a third of the time, and finishes even if clients send requests
 without pause.
 """
 
@@ -25,7 +25,7 @@ KILL_SIGNAL: Final = 10
 
 _IDLE_SLICE_NS: Final = 1_000_000
 _LEAST_BUSY_SLICE_NS: Final = 250_000
-_MOST_BUSY_SLICE_NS: Final = 3_000_000
+_MOST_BUSY_SLICE_NS: Final = 1_500_000
 _FIRST_BYTES_PER_MS = 16 << 10
 _LEAST_SLICE_BYTES = 256
 _MOST_SLICE_BYTES = 1 << 20

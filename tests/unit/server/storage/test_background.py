@@ -112,7 +112,7 @@ def test_slices_are_made_to_take_a_millisecond(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(
-    ("others_us", "share"), [(None, 1.0), (0, 0.25), (1000, 0.5), (4000, 2.0), (100_000, 3.0)]
+    ("others_us", "share"), [(None, 1.0), (0, 0.25), (1000, 0.5), (2000, 1.0), (100_000, 1.5)]
 )
 def test_busy_clients_get_two_thirds_of_the_time(bench: Bench, others_us: int | None, share: float) -> None:
     snapshot = bench.numbers(6, 1000)
