@@ -144,7 +144,8 @@ class List(Value):
 
     def allocations(self) -> int:
         """The number of quicklist nodes; 1 for a listpack."""
-        return 1 if self._quicklist is None else len(self._quicklist.nodes)
+        quicklist = self.quicklist
+        return 1 if quicklist is None else len(quicklist.nodes)
 
     def copy(self) -> Self:
         """An independent copy of the list, with the same encoding. O(n)."""
