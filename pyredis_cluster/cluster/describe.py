@@ -60,8 +60,8 @@ def _lines(state: ClusterState, node: KnownNode, address: str) -> tuple[str, str
     """The line of a node, with and without its ping and pong times and its link state."""
     primary = node.primary
     known = f"{node.node_id} {address} {node.flag_text()} {'-' if primary is None else primary.node_id}"
-    epoch = (node if primary is None else node.slot_owner).config_epoch
-    slots = node.slots_text if node.described_slots == node.slots else _described_slots(node)
+    epoch = node.slot_owner.config_epoch
+    slots = _slots(node)
     link = "connected"
     if node is not state.myself:
         if node.link is None:
@@ -133,7 +133,6 @@ def _message_counts(what: str, counts: list[int]) -> list[str]:
 
 def _address_in_file(node: KnownNode, tls: bool) -> str:
     """The address of a node with the auxiliary fields (shard id, second port), which clients do not see."""
-    port = node.tls_port if tls else node.tcp_port
     other = f"tcp-port={node.tcp_port}" if tls else f"tls-port={node.tls_port}"
     nodename = f",nodename={node.human_nodename}" if node.human_nodename else ""
     details = ""
@@ -142,19 +141,20 @@ def _address_in_file(node: KnownNode, tls: bool) -> str:
         if detail.fits_in_file(text):
             details = f",{detail}={text}{details}"
     fields = f"{details},{other}{nodename},shard-id={node.shard_id}"
-    return f"{node.ip}:{port}@{node.bus_port},{node.hostname}{fields}"
+    return f"{node.ip}:{node.client_port(tls)}@{node.bus_port},{node.hostname}{fields}"
 
 
-def _described_slots(node: KnownNode) -> str:
+def _slots(node: KnownNode) -> str:
     """The slots of a node as text, each range after a space.
 
     The text is kept in the node, since slots seldom change and each save of nodes.conf needs it.
     """
-    node.described_slots = bytes(node.slots)
-    ranges = bitmap.runs(node.slot_bits())
-    node.slots_text = "".join(
-        [f" {first}" if first == last else f" {first}-{last}" for first, last in ranges]
-    )
+    if node.described_slots != node.slots:
+        node.described_slots = bytes(node.slots)
+        ranges = bitmap.runs(node.slot_bits())
+        node.slots_text = "".join(
+            [f" {first}" if first == last else f" {first}-{last}" for first, last in ranges]
+        )
     return node.slots_text
 
 

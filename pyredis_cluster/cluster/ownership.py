@@ -60,6 +60,7 @@ def take_over_claims(state: ClusterState, claimant: KnownNode, config_epoch: int
     if state.not_claimed:
         claimed_again = claimed_bits & owned_bits & bitmap.of_few(state.not_claimed)
         state.not_claimed.difference_update(bitmap.bits(claimed_again))
+    # `a ^ (a & b)` is `a & ~b`, without the negative integer, which is slow at this size.
     taken = claimed_bits ^ (claimed_bits & owned_bits)
     taken ^= taken & _firmly_owned(state, config_epoch)
     if state.importing_from and not state.settings.is_valkey:

@@ -125,7 +125,9 @@ def _with_former_help(handler: Handler) -> Handler:
     """Wrap the handler of HELP: leave out subcommands that this server lacks, and use the old last line."""
 
     def run(call: Call, argv: list[bytes]) -> Reply:
-        known = call.server.table.entries[argv[0].lower()].subcommands
+        container = call.server.table.named(argv[0])
+        assert container is not None
+        known = container.subcommands
         lines: list[Status] = []
         is_known = True
         header, *rest = handler(call, argv)

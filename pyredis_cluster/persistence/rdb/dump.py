@@ -45,7 +45,6 @@ _VERSION_OF_TYPE = {
     opcodes.TYPE_HASH_LISTPACK_EX: opcodes.REDIS_7_4_VERSION,
 }
 _VERSION_BYTES = 2
-_OLDEST_FOOTER = _OLDEST_VERSION.to_bytes(_VERSION_BYTES, "little")
 _SHORT_PAYLOAD_BYTES = 4096
 FUNCTIONS_VERSION: Final = 10
 _FOOTER = Struct("<HQ")
@@ -67,8 +66,7 @@ _BAD_FUNCTION = CommandError("ERR failed loading the given functions payload")
 def dump_payload(value: Value, *, compress: bool = True) -> bytes:
     """The payload for `value`. `compress` is the directive `rdbcompression`. O(n)."""
     if type(value) is String:  # for speed: resharding mostly moves strings
-        data = b"\0%b%b" % (encode_string(value.data, compress), _OLDEST_FOOTER)
-        return data + crc64(data).to_bytes(opcodes.CHECKSUM_BYTES, "little")
+        return _with_footer(b"\0" + encode_string(value.data, compress), _OLDEST_VERSION)
     kind, pieces = encode_value(value, compress)
     version = _VERSION_OF_TYPE.get(kind, _OLDEST_VERSION)
     return _with_footer(bytes((kind,)) + b"".join(pieces), version)
@@ -140,12 +138,10 @@ def short_string_in(payload: bytes) -> String | None:
     """The value in a short, valid payload of a string that every server accepts; None for any other."""
     if not _FOOTER_BYTES < len(payload) <= _SHORT_PAYLOAD_BYTES or payload[0] != opcodes.TYPE_STRING:
         return None
-    version, checksum = _FOOTER.unpack_from(payload, -_FOOTER_BYTES)
-    if version not in _ALWAYS_ACCEPTED or crc64(payload[: -opcodes.CHECKSUM_BYTES]) != checksum:
-        return None
     try:
+        _checked_version(payload, _ALWAYS_ACCEPTED)
         return String(read_string(payload, 1)[0])
-    except (RdbError, IndexError):
+    except (CommandError, RdbError, IndexError):
         return None
 
 

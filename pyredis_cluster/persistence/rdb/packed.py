@@ -18,16 +18,14 @@ Sources: listpack.c, ziplist.c, intset.c and zipmap.c of Redis 7.2.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from operator import lt
-from struct import Struct
+from struct import Struct, unpack_from
 
 from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS
 
 _LISTPACK_HEADER = Struct("<IH")
 _ZIPLIST_HEADER = Struct("<IIH")
 _INTSET_HEADER = Struct("<II")
-_INTSET_HEADER_BYTES = _INTSET_HEADER.size
 _unpack_int64 = Struct("<q").unpack_from
 _END = 0xFF
 _COUNT_UNKNOWN = 0xFFFF
@@ -193,21 +191,17 @@ def _ziplist_element(data: bytes, position: int, end: int) -> tuple[bytes, int]:
 
 def intset_members(data: bytes) -> list[bytes]:
     """The members of an intset, which must not be empty, in ascending order."""
-    if len(data) < _INTSET_HEADER_BYTES:
+    if len(data) < _INTSET_HEADER.size:
         raise ValueError("no intset")
     width, count = _INTSET_HEADER.unpack_from(data)
-    if width not in _INTSET_FORMATS or count == 0 or _INTSET_HEADER_BYTES + count * width != len(data):
+    form = _INTSET_FORMATS.get(width)
+    if form is None or count == 0 or _INTSET_HEADER.size + count * width != len(data):
         raise ValueError("another size than the header says")
-    members: tuple[int, ...] = _intset_body(width, count).unpack_from(data, _INTSET_HEADER_BYTES)
+    members: tuple[int, ...] = unpack_from(f"<{count}{form}", data, _INTSET_HEADER.size)
     if not all(map(lt, members, members[1:])):
         raise ValueError("not ascending")
     text: bytes = b"%d " * count % members
     return text.split()
-
-
-@lru_cache(maxsize=256)
-def _intset_body(width: int, count: int) -> Struct:
-    return Struct(f"<{count}{_INTSET_FORMATS[width]}")
 
 
 def zipmap_pairs(data: bytes) -> list[tuple[bytes, bytes]]:

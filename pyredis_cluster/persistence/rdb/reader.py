@@ -33,7 +33,7 @@ from pyredis_cluster.persistence.rdb.strings import (
     unpack_int16,
     unpack_int32,
 )
-from pyredis_cluster.persistence.rdb.values import LOADERS, load_value, module_name
+from pyredis_cluster.persistence.rdb.values import load_value, module_name
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -293,12 +293,9 @@ class RdbReader:
                     value = String(data)
                 elif kind < first_opcode:
                     key, position = read_string(window, position + 1)
-                    if kind in LOADERS:  # saves the call of `load_value`
-                        value, position = LOADERS[kind](window, position, limits)
-                    else:
-                        value, position = load_value(
-                            kind, window, position, limits, version=version, now_ms=now_ms
-                        )
+                    value, position = load_value(
+                        kind, window, position, limits, version=version, now_ms=now_ms
+                    )
                 elif kind == opcodes.OPCODE_IDLE:
                     idle_s, position = read_length(window, position + 1)
                     continue
