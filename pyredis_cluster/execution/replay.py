@@ -90,7 +90,7 @@ class ReplaySession(Session):
         """Run a command that `execute` cannot run directly, such as FUNCTION LOAD, or queue it in MULTI."""
         self.running_argv = argv
         server = self.server
-        entry = server.table.find_declared(argv)
+        entry = self.last_entry = server.table.find_declared(argv)
         if entry is None or entry.subcommands:
             server.count_rejection(entry, unknown_command(argv))
         elif (entry.arity > 0 and len(argv) != entry.arity) or len(argv) < -entry.arity:
