@@ -20,12 +20,6 @@ from pyredis_cluster.testing.simulation.loop import Timer, next_long_timer_s
 
 _Args = TypeVarTuple("_Args")
 
-_WINDOW_S: Final = 0.01
-"""While a test advances the clock, timers that are due within this interval fire as one batch.
-
-Network messages are delivered between the batches.
-"""
-
 _TURNS_TO_HEAR: Final = 6
 """The number of event loop iterations that one round trip (request and reply) over a socket takes."""
 
@@ -201,10 +195,14 @@ class MovableLoop:
             raise RuntimeError("time is being moved already")
 
     async def pass_until(self, end_s: float) -> None:
-        """Run all timers that are due until `end_s`, in order, and deliver messages in between."""
+        """Run all timers that are due until `end_s`, in order, and deliver messages in between.
+
+        Even timers that are close together fire separately. Otherwise sentinels could all ask for votes
+        before any has heard the others, and none would be elected.
+        """
         await self._settle()
         while (due_s := self._next_due_s()) <= end_s:
-            self._fire(min(max(due_s, self.time()) + _WINDOW_S, end_s))
+            self._fire(max(due_s, self.time()))
             await self._settle()
         self._standing_s = max(self.time(), end_s)
 

@@ -50,7 +50,8 @@ async def test_what_was_due_later_is_due_sooner_after_a_move() -> None:
         await fired.wait()
 
 
-async def test_io_goes_on_between_timers() -> None:
+@pytest.mark.parametrize("gap_s", [1, 0.001])
+async def test_io_goes_on_between_timers(gap_s: float) -> None:
     """Messages that one timer causes are processed before the next timer fires."""
     loop = movable()
     order: list[str] = []
@@ -61,8 +62,9 @@ async def test_io_goes_on_between_timers() -> None:
         else:
             order.append("message")
 
-    loop.call_later(10, hop, 5)
-    loop.call_later(11, order.append, "timer")
+    due_s = loop.time() + 10
+    loop.call_at(due_s, hop, 5)
+    loop.call_at(due_s + gap_s, order.append, "timer")
     with loop.moving():
         await loop.pass_until(loop.time() + 20)
     assert order == ["message", "timer"]
