@@ -177,7 +177,8 @@ def test_limits_that_are_not_the_defaults(
     (tmp_path / FILE).write_bytes(data)
     loaded = Loaded()
     assert RdbReader(data, loaded, limits).advance(1 << 30)
-    options = [part for name, value in asdict(limits).items() for part in (option(name), str(value))]
+    directives = {name: value for name, value in asdict(limits).items() if "_max_" in name}
+    options = [part for name, value in directives.items() for part in (option(name), str(value))]
     with server(REDIS_7_2, *options, files=tmp_path) as running, running.connect() as client:
         assert_same(loaded, client)
         assert our_encodings(loaded) == encodings(client, loaded)

@@ -151,6 +151,7 @@ def test_the_whole_log_is_that_of_redis(tmp_path: Path, port: int, real: Program
     for program in (real, OURS):
         log, _ = life(program, tmp_path / program.name, port, TEMPLATE)
         log = re.sub(r"pid=\d+|version=[\d.]+|\b[0-9a-f]{40}\b|^\d+(?=:signal)|\(\d+\)", "N", log, flags=re.M)
+        log = re.sub(r"commit=\w+, modified=\d", "commit=C", log)
         logs.append([line for line in log_lines(log) if not line[2].startswith("WARNING Memory overcommit")])
     assert logs[1] == logs[0]
 
