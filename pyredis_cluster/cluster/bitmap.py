@@ -51,29 +51,28 @@ def ranges(bitmap: bytes | bytearray) -> list[tuple[int, int]]:
 
 def runs(value: int) -> list[tuple[int, int]]:
     """The ranges (first, last) of set bits, ascending. O(bits of `value` + ranges)."""
+    # `edges` has a bit for the first position of each range, and for the position behind its last.
+    edges = value ^ value << 1
     found: list[tuple[int, int]] = []
-    start = 0
-    while value:
+    while edges:
         if len(found) == _MANY_RUNS:
-            return found + _runs_of_digits(f"{value:b}"[::-1], start)
-        zeros = (value & -value).bit_length() - 1
-        value >>= zeros
-        start += zeros
-        ones = (~value & (value + 1)).bit_length() - 1
-        value >>= ones
-        found.append((start, start + ones - 1))
-        start += ones
-    return found
+            return _runs_of_digits(f"{value:b}"[::-1])
+        behind = edges.bit_length() - 1
+        edges ^= 1 << behind
+        first = edges.bit_length() - 1
+        edges ^= 1 << first
+        found.append((first, behind - 1))
+    return found[::-1]
 
 
-def _runs_of_digits(digits: str, base: int) -> list[tuple[int, int]]:
-    """The ranges (first, last) of ones in `digits`. `digits[0]` is bit `base`, `digits[1]` the next one."""
+def _runs_of_digits(digits: str) -> list[tuple[int, int]]:
+    """The ranges (first, last) of ones in `digits`, whose first digit is bit 0."""
     found = []
     first = digits.find("1")
     while first >= 0:
         behind = digits.find("0", first)
         if behind < 0:
             behind = len(digits)
-        found.append((base + first, base + behind - 1))
+        found.append((first, behind - 1))
         first = digits.find("1", behind)
     return found
