@@ -32,8 +32,9 @@ from pyredis_cluster.persistence.rdb.strings import (
     read_string,
     unpack_int16,
     unpack_int32,
+    unpack_int64,
 )
-from pyredis_cluster.persistence.rdb.values import load_value, module_name
+from pyredis_cluster.persistence.rdb.values import LOADERS, load_value, module_name
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -239,7 +240,7 @@ class RdbReader:
         limits = self._limits
         version, now_ms = self.version, self._now_ms
         integers = SMALL_INTEGERS
-        from_bytes = int.from_bytes
+        loaders = LOADERS
         with_expiry, first_opcode = opcodes.OPCODE_EXPIRETIME_MS, opcodes.OPCODE_SLOT_IMPORT
         expire_ms = idle_s = frequency = None
         window, position, base = self._window(self.position, self._window_bytes)
@@ -255,10 +256,12 @@ class RdbReader:
             try:
                 kind = window[position]
                 if kind == with_expiry:
-                    expire_ms = from_bytes(window[position + 1 : position + 9], "little", signed=True)
+                    kind = window[position + 9]
+                    expire_ms = unpack_int64(window, position + 1)[0]
+                    if expire_ms == _NO_EXPIRY:
+                        expire_ms = None
                     position += 9
-                    kind = window[position]
-                if kind == 0:
+                if kind < first_opcode:
                     head = window[position + 1]
                     if head < 64:
                         begin = position + 2
@@ -266,6 +269,7 @@ class RdbReader:
                         key = window[begin:position]
                     else:
                         key, position = read_string(window, position + 1)
+                if kind == 0:
                     head = window[position]
                     if head < 64:
                         begin = position + 1
@@ -291,8 +295,9 @@ class RdbReader:
                     if position > size:
                         raise short_read(size)
                     value = String(data)
+                elif kind in loaders:
+                    value, position = loaders[kind](window, position, limits)
                 elif kind < first_opcode:
-                    key, position = read_string(window, position + 1)
                     value, position = load_value(
                         kind, window, position, limits, version=version, now_ms=now_ms
                     )
@@ -342,7 +347,7 @@ class RdbReader:
                 stop = self._stop - base
                 continue
             if value is not None:
-                entry(key, value, None if expire_ms == _NO_EXPIRY else expire_ms, idle_s, frequency)
+                entry(key, value, expire_ms, idle_s, frequency)
             elif tell is not None:
                 tell()
                 continue
