@@ -49,10 +49,11 @@ def tick(state: ClusterState) -> None:
         if node.link is None or node.flags & wire.HANDSHAKE:
             _reconnect(state, node)
     _ping_random_node(state)
+    now_ms = state.now_ms
     suspected = False
     for node in state.nodes.values():
         if not node.flags & (wire.MYSELF | wire.NOADDR | wire.HANDSHAKE):
-            suspected |= _watch(state, node)
+            suspected |= _watch(state, node, now_ms)
     go_on_with_manual_failover(state)
     if state.myself.is_replica:
         _work_as_replica(state)
@@ -100,12 +101,11 @@ def _ping_random_node(state: ClusterState) -> None:
         send_ping(state, oldest.link, MessageType.PING)
 
 
-def _watch(state: ClusterState, node: KnownNode) -> bool:
+def _watch(state: ClusterState, node: KnownNode, now_ms: int) -> bool:
     """Check that `node` responds: drop a silent link, send a PING if one is due, set PFAIL after the timeout.
 
     Returns True if this call has set PFAIL.
     """
-    now_ms = state.now_ms
     timeout_ms = state.settings.node_timeout_ms
     link = node.link
     # Any data counts as a sign of life: under heavy PUBLISH traffic a PONG may be late.

@@ -27,7 +27,7 @@ def consider_migration(state: ClusterState) -> None:
     Source: clusterHandleSlaveMigration, and its conditions in clusterCron.
     """
     mine = state.myself.primary
-    if mine is None or not state.settings.allow_replica_migration or not state.ok:
+    if mine is None or len(mine.replicas) < 2 or not state.settings.allow_replica_migration or not state.ok:
         return
     nodes = state.nodes.values()
     primaries = [node for node in nodes if node.is_primary and not node.flags & (wire.FAIL | wire.NOADDR)]

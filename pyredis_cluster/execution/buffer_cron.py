@@ -55,12 +55,14 @@ class BufferCron:
         self._server = server
         self._round: Iterator[Session] = iter(())
         self.recent = RecentBuffers()
+        self._rest = (0, 0)
+        """The second of the last run, and the bytes that the server had sent and received until then."""
 
     def run(self, now_ms: int) -> None:
         """Resize the buffers of the next few clients, round-robin. Must be called `hz` times a second."""
         server = self._server
         sessions = server.sessions
-        if not sessions:
+        if not sessions or (len(sessions) <= _LEAST_CLIENTS and self._can_rest(now_ms)):
             return
         count = max(_LEAST_CLIENTS, len(sessions) // server.config.integer("hz"))
         chosen = list(islice(self._round, count))
@@ -73,6 +75,13 @@ class BufferCron:
             self._adapt(chosen, now_ms)
         else:
             chores.add(self._in_steps(chosen))
+
+    def _can_rest(self, now_ms: int) -> bool:
+        """Whether all buffers are settled, and no data was sent or received since a run in this second."""
+        server = self._server
+        traffic_bytes = server.statistics.all_input_bytes + server.statistics.all_output_bytes
+        before, self._rest = self._rest, (now_ms // 1000, traffic_bytes)
+        return self._rest == before and all(each.buffers.is_settled for each in server.sessions.values())
 
     def _in_steps(self, chosen: list[Session]) -> Iterator[None]:
         for start in range(0, len(chosen), _CLIENTS_PER_STEP):

@@ -40,6 +40,14 @@ class ClientBuffers:
         """
         self._reset_ms = 0
 
+    @property
+    def is_settled(self) -> bool:
+        """Whether both buffers keep their sizes until the client sends or receives more data."""
+        return (
+            self.reply_peak < self.reply == LEAST_REPLY_BUFFER_BYTES
+            and self.query <= _LARGE_QUERY_BUFFER_BYTES
+        )
+
     def note_output(self, size: int) -> None:
         """Record that replies of `size` bytes were sent together."""
         self.reply_peak = max(self.reply_peak, min(size, self.reply))

@@ -159,6 +159,7 @@ class LoopTimer:
             self._around(callback, self._args)
 
     def cancel(self) -> None:
-        """Cancel the timer."""
-        self._handle.cancel()
-        self._callback = None
+        """Cancel the timer, unless it has run."""
+        if self._callback is not None:
+            self._handle.cancel()
+            self._callback = None

@@ -114,3 +114,15 @@ def test_info_shows_the_largest_buffers_of_the_last_seconds() -> None:
     assert b"client_recent_max_output_buffer:98544\r\n" in harness.run("INFO clients")
     cron.run(now_ms + 8000)
     assert b"client_recent_max_output_buffer:0\r\n" in harness.run("INFO clients")
+
+
+def test_idle_clients_are_measured_once_a_second_and_again_after_traffic(monkeypatch) -> None:
+    harness = Harness()
+    cron, noted = harness.state.buffer_cron, []
+    monkeypatch.setattr(cron.recent, "note", lambda now_s, memory: noted.append(now_s))
+    for tick in range(30):
+        cron.run(1_000_000 + tick * TICK_MS)
+    assert noted == [1000, 1000, 1001, 1002]
+    harness.state.statistics.net_output_bytes += 5
+    cron.run(1_002_999)
+    assert noted[4:] == [1002]
