@@ -8,15 +8,14 @@ from __future__ import annotations
 import json
 import shutil
 import statistics
-from dataclasses import replace
 from pathlib import Path
 
 import click
 
-from benchmarks.contenders import Contender, startup_s
+from benchmarks.contenders import Contender, program_named, startup_s
 from benchmarks.report import Report, Row, as_markdown, as_text, text_row
 from benchmarks.workloads import WORKLOADS, Workload
-from tests.support.servers import OURS, Program, find_real_servers, our_program
+from tests.support.servers import OURS
 
 MEMORY_KEYS = 1_000_000
 QUICK_MEMORY_KEYS = 50_000
@@ -26,22 +25,10 @@ STARTUP_RUNS = 5
 REQUESTS_FACTOR = {1: 1, 16: 3, 64: 5}
 
 
-def _program(name: str) -> Program:
-    if name == OURS:
-        return our_program()
-    if Path(name, "pyredis_cluster").is_dir():
-        ours = our_program()
-        return replace(ours, argv=("env", f"PYTHONPATH={Path(name).resolve()}", *ours.argv))
-    try:
-        return find_real_servers()[name]
-    except KeyError:
-        raise click.ClickException(f"{name} is not on this machine") from None
-
-
 def _contenders(
     baseline: str, subject: str, cluster: bool, beside: str | None
 ) -> tuple[Contender, Contender]:
-    program = _program(subject)
+    program = program_named(subject)
     plain = Contender(subject, program)
     if cluster:
         return plain, Contender(f"{subject} in cluster mode", program, cluster=True)
@@ -54,8 +41,8 @@ def _contenders(
         label = f"{subject} with a replica ({baseline})"
         # Start the full sync of the replica at once, so that the replica is in sync before the first run.
         options = ("--repl-diskless-sync-delay", "0")
-        return plain, Contender(label, program, *options, replica=_program(baseline))
-    return Contender(baseline, _program(baseline)), Contender(subject, _program(subject))
+        return plain, Contender(label, program, *options, replica=program_named(baseline))
+    return Contender(baseline, program_named(baseline)), Contender(subject, program_named(subject))
 
 
 def _chosen_workloads(tests: str) -> list[Workload]:

@@ -5,14 +5,26 @@ from __future__ import annotations
 import os
 import resource
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+
+import click
 
 from benchmarks.workloads import Workload, run_workload
 from tests.support.replicating import follow, wait_for_link, wait_for_replicas
-from tests.support.servers import Program, RunningServer, own_all_slots, start_server
+from tests.support.servers import (
+    OURS,
+    Program,
+    RunningServer,
+    find_real_servers,
+    our_program,
+    own_all_slots,
+    start_server,
+)
 
 FILL_BATCH = 1000
+_STEADY_S = 0.3
+_STEADY_TRIES = 20
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK") if hasattr(os, "sysconf") else 100
 
 
@@ -22,6 +34,19 @@ class Measurement:
 
     requests_per_s: float
     cpu_us: float
+
+
+def program_named(name: str) -> Program:
+    """Our server, a real one, or ours from the checkout in the directory `name`. Raises ClickException."""
+    if name == OURS:
+        return our_program()
+    if Path(name, "pyredis_cluster").is_dir():
+        ours = our_program()
+        return replace(ours, argv=("env", f"PYTHONPATH={Path(name).resolve()}", *ours.argv))
+    try:
+        return find_real_servers()[name]
+    except KeyError:
+        raise click.ClickException(f"{name} is not on this machine") from None
 
 
 def cpu_s(pid: int) -> float:
@@ -37,6 +62,17 @@ def cpu_s(pid: int) -> float:
 def resident_bytes(pid: int) -> int:
     """Resident set size of a process. Linux only; raises OSError elsewhere."""
     return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * resource.getpagesize()
+
+
+def _steady_resident_bytes(pid: int) -> int:
+    """Resident set size once it has stopped growing: our server imports modules after its start."""
+    size = resident_bytes(pid)
+    for _ in range(_STEADY_TRIES):
+        time.sleep(_STEADY_S)
+        before, size = size, resident_bytes(pid)
+        if size <= before:
+            break
+    return size
 
 
 class Contender:
@@ -115,7 +151,7 @@ class Contender:
     def fill(self, keys: int) -> int:
         """Store `keys` small keys on a new server, and return by how many bytes its memory grew."""
         self.stop()
-        before = resident_bytes(self.server.pid)
+        before = _steady_resident_bytes(self.server.pid)
         with self.server.connect(timeout_s=60) as client:
             for start in range(0, keys, FILL_BATCH):
                 numbers = range(start, min(start + FILL_BATCH, keys))

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import click
 
-from benchmarks import connections, pauses, persistence, reshard, startup
+from benchmarks import connections, idle_cluster, pauses, persistence, reshard, startup
 from benchmarks.compare import REQUESTS_FACTOR
-from benchmarks.contenders import Contender, startup_s
+from benchmarks.contenders import Contender, program_named, startup_s
 from benchmarks.report import machine
 from benchmarks.side_by_side import Times, baseline_option, medians, runs_option
 from benchmarks.workloads import WORKLOADS
-from tests.support.servers import Program, find_real_servers
+from tests.support.servers import Program, find_real_servers, our_program
 
 _LEAST_SPEED = {16: 0.55, 64: 0.50}
 """For each depth of pipelines, the goal as a share of the real server's requests per second."""
@@ -43,8 +43,9 @@ def _within_ratio(title: str, theirs_s: float, ours_s: float, most: float) -> st
 class _Goals:
     """Each public method measures one group of goals, and yields their rows of the table."""
 
-    def __init__(self, baseline: str, runs: int) -> None:
+    def __init__(self, baseline: str, runs: int, earlier: Program | None) -> None:
         self._baseline = baseline
+        self._earlier = earlier
         self._runs = runs
 
     def _medians(self, measure: Callable[[Program], dict[str, Times]]) -> list[tuple[str, float, float]]:
@@ -88,6 +89,16 @@ class _Goals:
             yield _within_ms(f"longest pause: {title}", theirs_s, ours_s, 10)
         gc.enable()
 
+    def idle(self) -> Iterator[str]:
+        if self._earlier is None:
+            click.echo("The idle cluster is left out, because its goal needs --earlier.", err=True)
+            return
+        real, versions = program_named(self._baseline), [our_program(), self._earlier]
+        runs = [idle_cluster.six_nodes_ms(real, versions) for _ in range(self._runs)]
+        theirs, ours, earlier = map(statistics.median, zip(*runs, strict=True))
+        title = "idle cluster: CPU per node and second"
+        yield _row(title, f"{theirs:.2f} ms", f"{ours:.2f} ms", "", f"≤ {earlier:.2f} ms", ours <= earlier)
+
     def reshard(self) -> Iterator[str]:
         for title, theirs_s, ours_s in self._medians(reshard.measure):
             if title.startswith("reshard"):
@@ -108,21 +119,22 @@ def _speeds(program: Program, depth: int) -> dict[str, Times]:
     return speeds
 
 
-_GROUPS = ("start", "requests", "connections", "loading", "pauses", "reshard")
+_GROUPS = ("start", "requests", "connections", "loading", "pauses", "idle", "reshard")
 
 
 @click.command()
 @baseline_option
 @runs_option
+@click.option("--earlier", help="A checkout of an earlier version. An idle cluster must cost no more.")
 @click.argument("groups", nargs=-1, type=click.Choice(_GROUPS))
-def main(baseline: str, runs: int, groups: tuple[str, ...]) -> None:
+def main(baseline: str, runs: int, earlier: str | None, groups: tuple[str, ...]) -> None:
     """Measure these groups of goals, or all, beside a real server, and print the results as Markdown."""
     if baseline not in find_real_servers():
         raise click.ClickException(f"{baseline} is not on this machine")
+    goals = _Goals(baseline, runs, program_named(earlier) if earlier else None)
     click.echo(
         f"{machine()}.\n\n|  | {baseline} | ours | ratio | goal | met |\n|---|---:|---:|---:|---:|---|"
     )
-    goals = _Goals(baseline, runs)
     for group in groups or _GROUPS:
         for row in getattr(goals, group)():
             click.echo(row)

@@ -25,8 +25,13 @@ from tests.support.wire import RawClient
 SIZES = {6: (3, 1), 25: (5, 4), 50: (10, 4), 100: (20, 4)}
 """For each number of nodes, how many of them are primaries, and how many replicas each primary has."""
 
+_PORT = 7000
+_QUICK_S = 10.0
 _START_LIMIT_S = 300.0
 _MESSAGES = re.compile(rb"cluster_stats_messages_(?:sent|received):(\d+)")
+
+Nodes = tuple[list[int], list[int]]
+"""The process ids and the ports of a running cluster."""
 
 
 @dataclass(frozen=True)
@@ -38,8 +43,7 @@ class Cost:
 
 
 @contextlib.contextmanager
-def _real_cluster(program: Program, primaries: int, replicas: int) -> Iterator[tuple[list[int], list[int]]]:
-    """A context with a running cluster of real servers: the process ids and the ports of its nodes."""
+def _real_cluster(program: Program, primaries: int, replicas: int) -> Iterator[Nodes]:
     with contextlib.ExitStack() as stack:
         servers = [
             stack.enter_context(start_server(program, "--repl-diskless-sync-delay", "0", cluster=True))
@@ -50,11 +54,11 @@ def _real_cluster(program: Program, primaries: int, replicas: int) -> Iterator[t
 
 
 @contextlib.contextmanager
-def _our_cluster(primaries: int, replicas: int, port: int) -> Iterator[tuple[list[int], list[int]]]:
+def _our_cluster(program: Program, primaries: int, replicas: int, port: int) -> Iterator[Nodes]:
     words = ("--port", str(port), "--primaries", str(primaries), "--replicas", str(replicas))
     with (
         tempfile.TemporaryDirectory() as directory,
-        started(our_program(), "up", *words, directory=Path(directory)) as process,
+        started(program, "up", *words, directory=Path(directory)) as process,
     ):
         wait_until(lambda: "Ctrl-C ends it." in process.text(), _START_LIMIT_S)
         yield [process.process.pid], list(range(port, port + primaries * (1 + replicas)))
@@ -68,21 +72,32 @@ def _message_count(ports: list[int]) -> int:
     return count
 
 
-def _measure(pids: list[int], ports: list[int], settle_s: float, seconds: float) -> Cost:
-    """Give the cluster `settle_s` seconds to settle, then measure its cost for `seconds`."""
+def _measure(clusters: list[Nodes], settle_s: float, seconds: float) -> list[Cost]:
+    """Give the clusters `settle_s` seconds to settle, then measure the cost of each in the same `seconds`."""
     time.sleep(settle_s)
-    messages = _message_count(ports)
-    before_s, started_s = sum(map(cpu_s, pids)), time.perf_counter()
+    before = [(_message_count(ports), sum(map(cpu_s, pids))) for pids, ports in clusters]
+    started_s = time.perf_counter()
     time.sleep(seconds)
     took_s = time.perf_counter() - started_s
-    used_s = sum(map(cpu_s, pids)) - before_s
-    node_seconds = took_s * len(ports)
-    return Cost(1000 * used_s / node_seconds, (_message_count(ports) - messages) / node_seconds)
+    costs = []
+    for (pids, ports), (messages, before_s) in zip(clusters, before, strict=True):
+        used_s, node_seconds = sum(map(cpu_s, pids)) - before_s, took_s * len(ports)
+        costs.append(Cost(1000 * used_s / node_seconds, (_message_count(ports) - messages) / node_seconds))
+    return costs
+
+
+def six_nodes_ms(real: Program, versions: list[Program]) -> list[float]:
+    """The CPU time per node and second of a real cluster, and of one of each of our `versions` beside it."""
+    with contextlib.ExitStack() as stack:
+        clusters = [stack.enter_context(_real_cluster(real, *SIZES[6]))]
+        for number, program in enumerate(versions):
+            clusters.append(stack.enter_context(_our_cluster(program, *SIZES[6], _PORT + 6 * number)))
+        return [cost.cpu_ms for cost in _measure(clusters, _QUICK_S, _QUICK_S)]
 
 
 @click.command()
 @click.option("--baseline", default="redis-7.0", show_default=True, help="The real server.")
-@click.option("--port", default=7000, show_default=True, help="The first of as many free ones.")
+@click.option("--port", default=_PORT, show_default=True, help="The first of as many free ones.")
 @click.option("--settle", default=20.0, show_default=True, help="Seconds before a measurement.")
 @click.option("--seconds", default=30.0, show_default=True, help="Length of a measurement.")
 @click.option("--real-nodes", default=25, show_default=True, help="The largest cluster of real servers.")
@@ -94,16 +109,16 @@ def main(baseline: str, port: int, settle: float, seconds: float, real_nodes: in
         raise click.ClickException(f"{baseline} is not on this machine")
     click.echo(f"| nodes | messages/s | {baseline} ms CPU/s | ours ms CPU/s |\n|---:|---:|---:|---:|")
     if quick:
-        settle = seconds = 10.0
+        settle = seconds = _QUICK_S
     for nodes, (primaries, replicas) in SIZES.items():
         if quick and nodes > min(SIZES):
             break
         theirs = "–"
         if nodes <= real_nodes:
             with _real_cluster(real, primaries, replicas) as running:
-                theirs = f"{_measure(*running, settle, seconds).cpu_ms:.2f}"
-        with _our_cluster(primaries, replicas, port) as running:
-            ours = _measure(*running, settle, seconds)
+                theirs = f"{_measure([running], settle, seconds)[0].cpu_ms:.2f}"
+        with _our_cluster(our_program(), primaries, replicas, port) as running:
+            [ours] = _measure([running], settle, seconds)
         click.echo(f"| {nodes} | {ours.messages:.1f} | {theirs} | {ours.cpu_ms:.2f} |")
 
 
