@@ -16,6 +16,7 @@ from pyredis_cluster.cluster.roles import become_replica_of
 from pyredis_cluster.cluster.state import ClusterState
 
 _MIN_ORPHANED_MS: Final = 5000
+_GONE: Final = wire.FAIL | wire.NOADDR
 
 
 def consider_migration(state: ClusterState) -> None:
@@ -30,11 +31,11 @@ def consider_migration(state: ClusterState) -> None:
     if mine is None or len(mine.replicas) < 2 or not state.settings.allow_replica_migration or not state.ok:
         return
     nodes = state.nodes.values()
-    primaries = [node for node in nodes if node.is_primary and not node.flags & (wire.FAIL | wire.NOADDR)]
-    most = max((_count_working(node) for node in primaries), default=0)
-    if most < 2 or mine not in primaries or _count_working(mine) != most:
-        return
+    primaries = [node for node in nodes if node.flags & (wire.PRIMARY | _GONE) == wire.PRIMARY]
     if not any(node.slot_count and _is_orphaned(node) for node in primaries):
+        return
+    most = max(map(_count_working, primaries))
+    if most < 2 or mine not in primaries or _count_working(mine) != most:
         return
     answering = sum(1 for replica in mine.replicas if not replica.flags & (wire.FAIL | wire.PFAIL))
     if answering <= state.settings.migration_barrier:
@@ -53,6 +54,8 @@ def _count_working(primary: KnownNode) -> int:
 
 
 def _is_orphaned(node: KnownNode) -> bool:
+    if node.replicas and not node.replicas[0].is_failed:  # for speed: each tick asks about all primaries
+        return False
     is_meant = node.is_primary and not node.is_failed and bool(node.flags & wire.MIGRATE_TO)
     return is_meant and not _count_working(node)
 
