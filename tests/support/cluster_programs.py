@@ -106,9 +106,11 @@ def form(primaries: Sequence[RunningServer], replicas: Sequence[RunningServer]) 
     servers = [*primaries, *replicas]
     with ExitStack() as stack:
         clients = [stack.enter_context(server.connect()) for server in servers]
+        # Future replicas also get an epoch each: with equal ones, many nodes take long to agree.
+        for n, raw in enumerate(clients):
+            assert raw.call("CLUSTER", "SET-CONFIG-EPOCH", n + 1) == b"+OK\r\n"
         for n, raw in enumerate(clients[: len(primaries)]):
             first, last = SLOTS * n // len(primaries), SLOTS * (n + 1) // len(primaries) - 1
-            assert raw.call("CLUSTER", "SET-CONFIG-EPOCH", n + 1) == b"+OK\r\n"
             assert raw.call("CLUSTER", "ADDSLOTSRANGE", first, last) == b"+OK\r\n"
         for n, raw in enumerate(clients):
             for other in servers[n + 1 :]:
