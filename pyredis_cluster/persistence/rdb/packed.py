@@ -18,15 +18,15 @@ Sources: listpack.c, ziplist.c, intset.c and zipmap.c of Redis 7.2.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from operator import lt
-from struct import Struct
+from struct import Struct, unpack_from
 
-from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS, unpack_int64
+from pyredis_cluster.persistence.rdb.strings import SMALL_INTEGERS
 
 _LISTPACK_HEADER = Struct("<IH")
 _ZIPLIST_HEADER = Struct("<IIH")
 _INTSET_HEADER = Struct("<II")
+_unpack_int64 = Struct("<q").unpack_from
 _END = 0xFF
 _COUNT_UNKNOWN = 0xFFFF
 """The element count in a listpack or ziplist header if the real count does not fit into two bytes."""
@@ -81,7 +81,7 @@ def listpack_elements(data: bytes) -> list[bytes]:
                 raise ValueError("wrong length behind an element")
             # To decode an integer of any width, unpack the eight bytes that end with it as a 64-bit integer,
             # then shift out the bytes that precede it.
-            append(b"%d" % (unpack_int64(data, position - 8)[0] >> 64 - 8 * width))
+            append(b"%d" % (_unpack_int64(data, position - 8)[0] >> 64 - 8 * width))
             position += 1
         else:
             element, position = _listpack_string(data, position, end, head)
@@ -191,23 +191,17 @@ def _ziplist_element(data: bytes, position: int, end: int) -> tuple[bytes, int]:
 
 def intset_members(data: bytes) -> list[bytes]:
     """The members of an intset, which must not be empty, in ascending order."""
-    members = _intset_layout(data[: _INTSET_HEADER.size], len(data)).unpack(data)
+    if len(data) < _INTSET_HEADER.size:
+        raise ValueError("no intset")
+    width, count = _INTSET_HEADER.unpack_from(data)
+    form = _INTSET_FORMATS.get(width)
+    if form is None or count == 0 or _INTSET_HEADER.size + count * width != len(data):
+        raise ValueError("another size than the header says")
+    members: tuple[int, ...] = unpack_from(f"<{count}{form}", data, _INTSET_HEADER.size)
     if not all(map(lt, members, members[1:])):
         raise ValueError("not ascending")
-    text: bytes = b"%d " * len(members) % members
+    text: bytes = b"%d " * count % members
     return text.split()
-
-
-@lru_cache(maxsize=256)
-def _intset_layout(header: bytes, size: int) -> Struct:
-    """The layout of an intset of `size` bytes with this header. It skips the header."""
-    if size < _INTSET_HEADER.size:
-        raise ValueError("no intset")
-    width, count = _INTSET_HEADER.unpack(header)
-    form = _INTSET_FORMATS.get(width)
-    if form is None or count == 0 or len(header) + count * width != size:
-        raise ValueError("another size than the header says")
-    return Struct(f"<{len(header)}x{count}{form}")
 
 
 def zipmap_pairs(data: bytes) -> list[tuple[bytes, bytes]]:

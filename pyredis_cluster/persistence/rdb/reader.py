@@ -32,9 +32,8 @@ from pyredis_cluster.persistence.rdb.strings import (
     read_string,
     unpack_int16,
     unpack_int32,
-    unpack_int64,
 )
-from pyredis_cluster.persistence.rdb.values import LOADERS, load_value, module_name
+from pyredis_cluster.persistence.rdb.values import load_value, module_name
 
 if TYPE_CHECKING:
     from pyredis_cluster.persistence.rdb.slot_imports import SlotImport
@@ -240,7 +239,7 @@ class RdbReader:
         limits = self._limits
         version, now_ms = self.version, self._now_ms
         integers = SMALL_INTEGERS
-        loaders = LOADERS
+        from_bytes = int.from_bytes
         with_expiry, first_opcode = opcodes.OPCODE_EXPIRETIME_MS, opcodes.OPCODE_SLOT_IMPORT
         expire_ms = idle_s = frequency = None
         window, position, base = self._window(self.position, self._window_bytes)
@@ -256,12 +255,10 @@ class RdbReader:
             try:
                 kind = window[position]
                 if kind == with_expiry:
-                    kind = window[position + 9]
-                    expire_ms = unpack_int64(window, position + 1)[0]
-                    if expire_ms == _NO_EXPIRY:
-                        expire_ms = None
+                    expire_ms = from_bytes(window[position + 1 : position + 9], "little", signed=True)
                     position += 9
-                if kind < first_opcode:
+                    kind = window[position]
+                if kind == 0:
                     head = window[position + 1]
                     if head < 64:
                         begin = position + 2
@@ -269,7 +266,6 @@ class RdbReader:
                         key = window[begin:position]
                     else:
                         key, position = read_string(window, position + 1)
-                if kind == 0:
                     head = window[position]
                     if head < 64:
                         begin = position + 1
@@ -295,9 +291,8 @@ class RdbReader:
                     if position > size:
                         raise short_read(size)
                     value = String(data)
-                elif kind in loaders:
-                    value, position = loaders[kind](window, position, limits)
                 elif kind < first_opcode:
+                    key, position = read_string(window, position + 1)
                     value, position = load_value(
                         kind, window, position, limits, version=version, now_ms=now_ms
                     )
@@ -347,7 +342,7 @@ class RdbReader:
                 stop = self._stop - base
                 continue
             if value is not None:
-                entry(key, value, expire_ms, idle_s, frequency)
+                entry(key, value, None if expire_ms == _NO_EXPIRY else expire_ms, idle_s, frequency)
             elif tell is not None:
                 tell()
                 continue

@@ -35,7 +35,6 @@ SMALL_INTEGERS = tuple(b"%d" % number for number in (*range(128), *range(-128, 0
 
 unpack_int16 = Struct("<h").unpack_from
 unpack_int32 = Struct("<i").unpack_from
-unpack_int64 = Struct("<q").unpack_from
 
 
 def read_length(data: bytes, position: int) -> tuple[int, int]:
@@ -137,7 +136,7 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
             position += 2
             continue
         else:
-            string, position = (read_compressed if head == ENCODED_LZF else read_string)(data, position)
+            string, position = read_string(data, position)
             append(string)
             continue
         append(data[start:position])

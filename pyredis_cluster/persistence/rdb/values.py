@@ -73,7 +73,7 @@ def load_value(
     that have expired at `now_ms` are dropped. Raises EmptyValueError for a container without elements and
     RdbError for any other data that cannot be read, and nothing else.
     """
-    loader = LOADERS.get(kind)
+    loader = _LOADERS.get(kind)
     try:
         if loader is not None:
             return loader(data, offset, limits)
@@ -417,7 +417,7 @@ def _old_module(data: bytes, position: int, limits: EncodingLimits) -> tuple[Val
     raise RdbError("Pre-release module format not supported", position)
 
 
-LOADERS: Final[dict[int, _Loader]] = {
+_LOADERS: Final[dict[int, _Loader]] = {
     opcodes.TYPE_STRING: _string,
     opcodes.TYPE_LIST: _list,
     opcodes.TYPE_SET: _set,
@@ -441,4 +441,3 @@ LOADERS: Final[dict[int, _Loader]] = {
     opcodes.TYPE_ZSET_LISTPACK: _sorted_set_listpack,
     opcodes.TYPE_SET_LISTPACK: _set_listpack,
 }
-"""What `load_value` calls for the types that mean the same in all versions. They also raise IndexError."""
