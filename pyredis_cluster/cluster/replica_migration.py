@@ -54,10 +54,8 @@ def _count_working(primary: KnownNode) -> int:
 
 
 def _is_orphaned(node: KnownNode) -> bool:
-    if node.replicas and not node.replicas[0].is_failed:  # for speed: each tick asks about all primaries
-        return False
     is_meant = node.is_primary and not node.is_failed and bool(node.flags & wire.MIGRATE_TO)
-    return is_meant and not _count_working(node)
+    return is_meant and all(replica.is_failed for replica in node.replicas)
 
 
 def _note_orphaned(state: ClusterState, node: KnownNode) -> bool:

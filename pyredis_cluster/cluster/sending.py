@@ -178,7 +178,7 @@ def choose_gossip(state: ClusterState) -> list[KnownNode]:
     suspected = [
         node
         for node in nodes
-        if node.flags & wire.PFAIL and not node.flags & (wire.HANDSHAKE | wire.NOADDR | wire.MYSELF)
+        if node.is_suspected and not node.flags & (wire.HANDSHAKE | wire.NOADDR | wire.MYSELF)
     ]
     return [*chosen, *suspected]
 
