@@ -43,6 +43,11 @@ def program_named(name: str) -> Program:
     if Path(name, "pyredis_cluster").is_dir():
         ours = our_program()
         return replace(ours, argv=("env", f"PYTHONPATH={Path(name).resolve()}", *ours.argv))
+    return real_named(name)
+
+
+def real_named(name: str) -> Program:
+    """The real server `name`, such as `redis-7.0`. Raises ClickException if this machine lacks it."""
     try:
         return find_real_servers()[name]
     except KeyError:

@@ -12,11 +12,12 @@ from contextlib import ExitStack
 
 import click
 
+from benchmarks.contenders import real_named
 from benchmarks.fleet import SHARDS, Failover, Fleet, fleet
 from benchmarks.report import machine, seconds_row
 from pyredis_cluster.testing.simulation.world import SimulatedWorld
 from tests.simulation.cluster import SimulatedCluster
-from tests.support.servers import OURS, Program, find_real_servers, our_program
+from tests.support.servers import OURS, Program, our_program
 
 _SIMULATED_TIMEOUT_MS = 15_000
 
@@ -99,9 +100,7 @@ def _simulated_failover() -> tuple[float, float]:
 @click.option("--quick", is_flag=True, help="A smoke test: one failover each.")
 def main(baseline: str, runs: int, timeouts_ms: tuple[int, ...], idle_s: float, quick: bool) -> None:
     """Compare failovers with those of a real cluster, and print the results as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     programs = [real, our_program()]
     chosen = timeouts_ms or ((200,) if quick else (5000, 1000, 200, 50))
     rows: list[str] = []

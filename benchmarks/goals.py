@@ -16,11 +16,11 @@ import click
 
 from benchmarks import connections, idle_cluster, pauses, persistence, reshard, startup
 from benchmarks.compare import REQUESTS_FACTOR
-from benchmarks.contenders import Contender, program_named, startup_s
+from benchmarks.contenders import Contender, program_named, real_named, startup_s
 from benchmarks.report import machine
 from benchmarks.side_by_side import Times, baseline_option, medians, runs_option
 from benchmarks.workloads import WORKLOADS
-from tests.support.servers import Program, find_real_servers, our_program
+from tests.support.servers import Program, our_program
 
 _LEAST_SPEED = {16: 0.55, 64: 0.50}
 """For each depth of pipelines, the goal as a share of the real server's requests per second."""
@@ -45,6 +45,7 @@ class _Goals:
 
     def __init__(self, baseline: str, runs: int, earlier: Program | None) -> None:
         self._baseline = baseline
+        self._real = real_named(baseline)
         self._earlier = earlier
         self._runs = runs
 
@@ -79,7 +80,7 @@ class _Goals:
             return {f"loading {dataset.keys:,} {dataset.title}": (times.load_s[0], 0)}
 
         with tempfile.TemporaryDirectory() as directory:
-            persistence.make_file(find_real_servers()[self._baseline], dataset, dataset.keys, Path(directory))
+            persistence.make_file(self._real, dataset, dataset.keys, Path(directory))
             for row in self._medians(load):
                 yield _within_ratio(*row, 3)
 
@@ -93,8 +94,8 @@ class _Goals:
         if self._earlier is None:
             click.echo("The idle cluster is left out, because its goal needs --earlier.", err=True)
             return
-        real, versions = program_named(self._baseline), [our_program(), self._earlier]
-        runs = [idle_cluster.six_nodes_ms(real, versions) for _ in range(self._runs)]
+        versions = [our_program(), self._earlier]
+        runs = [idle_cluster.six_nodes_ms(self._real, versions) for _ in range(self._runs)]
         theirs, ours, earlier = map(statistics.median, zip(*runs, strict=True))
         title = "idle cluster: CPU per node and second"
         yield _row(title, f"{theirs:.2f} ms", f"{ours:.2f} ms", "", f"≤ {earlier:.2f} ms", ours <= earlier)
@@ -129,8 +130,6 @@ _GROUPS = ("start", "requests", "connections", "loading", "pauses", "idle", "res
 @click.argument("groups", nargs=-1, type=click.Choice(_GROUPS))
 def main(baseline: str, runs: int, earlier: str | None, groups: tuple[str, ...]) -> None:
     """Measure these groups of goals, or all, beside a real server, and print the results as Markdown."""
-    if baseline not in find_real_servers():
-        raise click.ClickException(f"{baseline} is not on this machine")
     goals = _Goals(baseline, runs, program_named(earlier) if earlier else None)
     click.echo(
         f"{machine()}.\n\n|  | {baseline} | ours | ratio | goal | met |\n|---|---:|---:|---:|---:|---|"

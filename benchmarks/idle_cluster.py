@@ -16,10 +16,10 @@ from pathlib import Path
 
 import click
 
-from benchmarks.contenders import cpu_s
+from benchmarks.contenders import cpu_s, real_named
 from tests.support.cluster_programs import form
 from tests.support.program import started, wait_until
-from tests.support.servers import Program, find_real_servers, our_program, start_server
+from tests.support.servers import Program, our_program, start_server
 from tests.support.wire import RawClient
 
 SIZES = {6: (3, 1), 25: (5, 4), 50: (10, 4), 100: (20, 4)}
@@ -104,9 +104,7 @@ def six_nodes_ms(real: Program, versions: list[Program]) -> list[float]:
 @click.option("--quick", is_flag=True, help="Six nodes, ten seconds.")
 def main(baseline: str, port: int, settle: float, seconds: float, real_nodes: int, quick: bool) -> None:
     """Measure idle clusters of several sizes, and print the results as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     click.echo(f"| nodes | messages/s | {baseline} ms CPU/s | ours ms CPU/s |\n|---:|---:|---:|---:|")
     if quick:
         settle = seconds = _QUICK_S

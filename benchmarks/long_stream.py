@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 import click
 
-from benchmarks.contenders import resident_bytes
-from tests.support.servers import OURS, Program, find_real_servers, our_program, start_server
+from benchmarks.contenders import real_named, resident_bytes
+from tests.support.servers import OURS, Program, our_program, start_server
 from tests.support.wire import RawClient
 
 _SHORT_LENGTH = 1000
@@ -61,9 +61,7 @@ def _measure(program: Program, entries: int) -> Figures:
 @click.option("--entries", default=1_000_000, show_default=True, type=click.IntRange(_SHORT_LENGTH))
 def main(baseline: str, entries: int) -> None:
     """Measure the memory and read time of a long stream, and print the results as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     first, second = _measure(real, entries), _measure(our_program(), entries)
     click.echo(f"|  | {baseline} | {OURS} | ratio |\n|---|---:|---:|---:|")
     for title, unit, one, other in (

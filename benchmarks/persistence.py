@@ -17,10 +17,11 @@ from pathlib import Path
 
 import click
 
+from benchmarks.contenders import real_named
 from tests.support.dataset import fill
 from tests.support.ports import free_port, release_port
 from tests.support.program import started, wait_until
-from tests.support.servers import OURS, Program, find_real_servers, our_program, start_server
+from tests.support.servers import OURS, Program, our_program, start_server
 from tests.support.wire import RawClient
 
 _BATCH = 1000
@@ -144,9 +145,7 @@ def _percentiles(times: Times) -> str:
 @click.option("--share", default=1.0, show_default=True, help="Of the keys: less for a quick look.")
 def main(baseline: str, runs: int, share: float) -> None:
     """Compare saving and loading with a real server, and print the results as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     programs = (real, our_program())
     rows: list[tuple[str, float, float]] = []
     latencies: list[str] = []

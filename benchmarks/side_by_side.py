@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 
 import click
 
-from tests.support.servers import Program, find_real_servers, our_program
+from benchmarks.contenders import real_named
+from tests.support.servers import Program, our_program
 
 baseline_option = click.option("--baseline", default="redis-7.0", show_default=True, help="The real server.")
 runs_option = click.option(
@@ -22,9 +23,7 @@ def medians(
     baseline: str, runs: int, measure: Callable[[Program], dict[str, Times]]
 ) -> dict[str, tuple[Times, Times]]:
     """For each title that `measure` returns, the median times of the real server and of ours."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     theirs: list[dict[str, Times]] = []
     ours: list[dict[str, Times]] = []
     order = [(real, theirs), (our_program(), ours)]

@@ -22,10 +22,11 @@ from pathlib import Path
 
 import click
 
+from benchmarks.contenders import real_named
 from benchmarks.report import machine
 from tests.support.cluster_programs import is_in_sync, is_ok, redis_cli, until
 from tests.support.program import started
-from tests.support.servers import Program, find_real_servers, our_program, start_server
+from tests.support.servers import Program, our_program, start_server
 
 NODES = 6
 FIRST_CLUSTER = "`Cluster`, the first of a process"
@@ -124,9 +125,7 @@ def _row(name: str, figures: Figures) -> str:
 @click.option("--runs", default=5, show_default=True, help="How many of each.")
 def main(baseline: str, runs: int) -> None:
     """Start six nodes in several ways, and print the time and memory that each way takes, as Markdown."""
-    real = find_real_servers().get(baseline)
-    if real is None:
-        raise click.ClickException(f"{baseline} is not on this machine")
+    real = real_named(baseline)
     ways: dict[str, Figures] = {}
 
     def figures(name: str) -> Figures:
