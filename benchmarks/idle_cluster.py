@@ -7,6 +7,7 @@ in one process; a real cluster has one process for each node.
 from __future__ import annotations
 
 import contextlib
+import json
 import re
 import tempfile
 import time
@@ -25,7 +26,6 @@ from tests.support.wire import RawClient
 SIZES = {6: (3, 1), 25: (5, 4), 50: (10, 4), 100: (20, 4)}
 """For each number of nodes, how many of them are primaries, and how many replicas each primary has."""
 
-_PORT = 7000
 _QUICK_S = 10.0
 _START_LIMIT_S = 300.0
 _MESSAGES = re.compile(rb"cluster_stats_messages_(?:sent|received):(\d+)")
@@ -54,14 +54,16 @@ def _real_cluster(program: Program, primaries: int, replicas: int) -> Iterator[N
 
 
 @contextlib.contextmanager
-def _our_cluster(program: Program, primaries: int, replicas: int, port: int) -> Iterator[Nodes]:
+def _our_cluster(program: Program, primaries: int, replicas: int, port: int | str) -> Iterator[Nodes]:
     words = ("--port", str(port), "--primaries", str(primaries), "--replicas", str(replicas))
     with (
         tempfile.TemporaryDirectory() as directory,
-        started(program, "up", *words, directory=Path(directory)) as process,
+        started(program, "up", "--json", *words, directory=Path(directory)) as process,
     ):
-        wait_until(lambda: "Ctrl-C ends it." in process.text(), _START_LIMIT_S)
-        yield [process.process.pid], list(range(port, port + primaries * (1 + replicas)))
+        wait_until(lambda: "\n" in process.text(), _START_LIMIT_S)
+        if not process.text().startswith("{"):
+            raise click.ClickException(process.text())
+        yield [process.process.pid], [node["port"] for node in json.loads(process.text())["nodes"]]
 
 
 def _message_count(ports: list[int]) -> int:
@@ -90,14 +92,14 @@ def six_nodes_ms(real: Program, versions: list[Program]) -> list[float]:
     """The CPU time per node and second of a real cluster, and of one of each of our `versions` beside it."""
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(_real_cluster(real, *SIZES[6]))]
-        for number, program in enumerate(versions):
-            clusters.append(stack.enter_context(_our_cluster(program, *SIZES[6], _PORT + 6 * number)))
+        for program in versions:
+            clusters.append(stack.enter_context(_our_cluster(program, *SIZES[6], "auto")))
         return [cost.cpu_ms for cost in _measure(clusters, _QUICK_S, _QUICK_S)]
 
 
 @click.command()
 @click.option("--baseline", default="redis-7.0", show_default=True, help="The real server.")
-@click.option("--port", default=_PORT, show_default=True, help="The first of as many free ones.")
+@click.option("--port", default=7000, show_default=True, help="The first of as many free ones.")
 @click.option("--settle", default=20.0, show_default=True, help="Seconds before a measurement.")
 @click.option("--seconds", default=30.0, show_default=True, help="Length of a measurement.")
 @click.option("--real-nodes", default=25, show_default=True, help="The largest cluster of real servers.")
