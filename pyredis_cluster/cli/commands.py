@@ -1,14 +1,11 @@
-"""The command line of `up`, `status` and `cluster`."""
+"""The command line of the subcommands, such as `up`, `run` and `status`."""
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import click
-from click.core import ParameterSource
 
 from pyredis_cluster.cli.cluster_runner import (
     ask_password,
@@ -17,33 +14,10 @@ from pyredis_cluster.cli.cluster_runner import (
     tls_options,
     user_option,
 )
-from pyredis_cluster.cli.up.options import (
-    BUS_PORT_OFFSET,
-    HIGHEST_PORT,
-    UpOptions,
-    directives_of,
-)
-from pyredis_cluster.cli.up.shape import Shape, UpError, as_before, remembered
-from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
+from pyredis_cluster.cli.up.arguments import AUTO, FIRST_PORT, WITH_DIRECTIVES, node_options, wanted_nodes
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
-
-_AUTO = "auto"
-_FIRST_PORT = 7000
-_REPLICAS_OF_A_CLUSTER, _REPLICAS_OF_A_GROUP = 1, 2
-
-
-class _Port(click.ParamType):  # type: ignore[type-arg]
-    """A port number, or `auto`."""
-
-    name = "port"
-
-    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The port number; 0 for `auto`."""
-        if value == _AUTO:
-            return 0
-        return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -51,170 +25,62 @@ def program() -> None:
     """A Redis server and cluster. Without a subcommand this program takes the options of redis-server."""
 
 
-@program.command(
-    context_settings={"ignore_unknown_options": True, "allow_extra_args": True},
-    options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]",
-)
-@click.option(
-    "--primaries",
-    type=click.IntRange(1, 1000),
-    default=3,
-    show_default=True,
-    help="The number of primaries, which share the slots.",
-)
-@click.option(
-    "--replicas",
-    type=click.IntRange(0, 100),
-    help=f"The number of replicas for each primary.  [default: {_REPLICAS_OF_A_CLUSTER},"
-    f" with --sentinels {_REPLICAS_OF_A_GROUP}]",
-)
-@click.option(
-    "--sentinels",
-    type=click.IntRange(1, 100),
-    help="Start a primary, its replicas and this number of sentinels instead of a cluster.",
-)
-@click.option(
-    "--port",
-    type=_Port(),
-    metavar="PORT|auto",
-    default=str(_FIRST_PORT),
-    show_default=True,
-    help="Port of the first node; the others have the next ones. Cluster nodes also use their port + 10000."
-    " `auto` finds free ports.",
-)
-@click.option(
-    "--bind",
-    multiple=True,
-    metavar="ADDRESS",
-    help="Address to listen on; may be given several times.  [default: 127.0.0.1]",
-)
-@click.option(
-    "--announce",
-    metavar="HOST[:PORT]",
-    help="Address that clients on other machines are told, if ports are forwarded. PORT is that of the first"
-    " node.",
-)
-@click.option(
-    "--dir",
-    "directory",
-    type=click.Path(file_okay=False),
-    help="Keep data, options and logs in this directory for the next start.",
-)
-@click.option(
-    "--config",
-    "config_file",
-    type=click.Path(),
-    metavar="FILE",
-    help="A redis.conf for all nodes, except for directives such as port and dir.",
-)
-@click.option(
-    "--redis-version",
-    type=click.Choice(NAMES),
-    help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
-)
-@click.option("--valkey-version", type=click.Choice(VALKEY_NAMES), help="Emulate this version of Valkey.")
-@click.option(
-    "--tls",
-    is_flag=True,
-    help="Use TLS for clients and between the nodes, with new certificates in the directory.",
-)
-@click.option("--processes", is_flag=True, help="Run each node in its own process.")
+@program.command(context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]")
+@node_options(default_port=str(FIRST_PORT))
 @click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when all are ready.")
 @click.pass_context
-def up(
-    context: click.Context,
-    primaries: int,
-    replicas: int | None,
-    sentinels: int | None,
-    port: int,
-    bind: tuple[str, ...],
-    announce: str | None,
-    directory: str | None,
-    config_file: str | None,
-    redis_version: str | None,
-    valkey_version: str | None,
-    tls: bool,
-    processes: bool,
-    is_json: bool,
-) -> int:
+def up(context: click.Context, /, is_json: bool, **_: object) -> int:
     """Run a whole cluster until Ctrl-C.
 
     Any directive of redis.conf may be given for all nodes: --cluster-node-timeout 500, --requirepass secret.
     """
     from pyredis_cluster.cli.up.run import bring_up
 
-    given = {
-        name
-        for name in ("primaries", "replicas", "sentinels", "port")
-        if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
-    }
-    if sentinels and "primaries" in given and primaries != 1:
-        raise click.UsageError("--primaries cannot be used with --sentinels, which watch one primary.")
-    if sentinels and announce:
-        raise click.UsageError(
-            "--announce cannot be used with --sentinels: clients are told the addresses of --bind."
-        )
-    if redis_version and valkey_version:
-        raise click.UsageError("--redis-version cannot be used with --valkey-version.")
-    if replicas is None:
-        replicas = _REPLICAS_OF_A_GROUP if sentinels else _REPLICAS_OF_A_CLUSTER
-    shape = Shape(1 if sentinels else primaries, replicas, sentinels or 0, port)
-    try:
-        words = [*context.args, *(["--redis-version", redis_version] if redis_version else [])]
-        words += ["--valkey-version", valkey_version] if valkey_version else []
-        directives = directives_of(words)
-    except UpError as error:
-        raise click.UsageError(str(error)) from None
-    with contextlib.ExitStack() as held:
-        try:
-            shape = _placed(shape, given, directory, held)
-        except UpError as error:
-            raise click.ClickException(str(error)) from None
-        options = UpOptions(shape, bind, directory, config_file, directives, *_announced(announce), tls)
-        chosen = {
-            "bind": bool(bind),
-            "config_file": config_file is not None,
-            "announce": announce is not None,
-        }
-        return bring_up(
-            options,
-            as_json=is_json,
-            processes=processes,
-            given=[name for name, is_given in chosen.items() if is_given],
-        )
+    with wanted_nodes(context) as wanted:
+        return bring_up(wanted.options, as_json=is_json, processes=wanted.processes, given=wanted.given)
 
 
-def _announced(announce: str | None) -> tuple[str, int]:
-    """The host and port in the value of --announce; the port is 0 if only a host is given."""
-    if not announce:
-        return "", 0
-    host, colon, port = announce.rpartition(":")
-    if not colon or (":" in host and not announce.startswith("[")) or port.endswith("]"):
-        return announce.strip("[]"), 0
-    if not port.isdecimal() or not 0 < int(port) <= HIGHEST_PORT:
-        raise click.BadParameter(f"{announce} is not HOST or HOST:PORT", param_hint="--announce")
-    return host.strip("[]"), int(port)
+class _WithCommand(click.Command):
+    """A subcommand whose function gets the words after `--` as its argument `command`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        at = args.index("--") if "--" in args else len(args)
+        rest = super().parse_args(ctx, args[:at])
+        if not args[at + 1 :]:
+            raise click.UsageError(f"Give a command after `--`, as in: {ctx.command_path} -- pytest", ctx)
+        ctx.params["command"] = args[at + 1 :]
+        return rest
 
 
-def _placed(wanted: Shape, given: set[str], directory: str | None, held: contextlib.ExitStack) -> Shape:
-    """Decide how many nodes `up` starts, and on which ports.
+@program.command(
+    cls=_WithCommand,
+    context_settings=WITH_DIRECTIVES,
+    options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...] -- COMMAND [ARGUMENT ...]",
+)
+@node_options(default_port=AUTO)
+@click.option(
+    "--env",
+    "variables",
+    multiple=True,
+    metavar="NAME=TEMPLATE",
+    help="Set another variable, such as CACHE={url} or SEED={host}:{port}; may be given several times.",
+)
+@click.pass_context
+def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
+    """Run a command, such as a test suite, with a new cluster.
 
-    Returns the node counts and port stored in `directory` by the last start, or else `wanted`. With `--port
-    auto`, a new directory gets free ports, which stay reserved until `held` is closed. `given` names the
-    options set on the command line. Raises UpError, for example if one of them differs from the last start.
+    The command finds the nodes in REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES, and may send them FAULT.
+    They end with the command, and the exit code is the command's.
     """
-    before = remembered(directory)
-    if before is not None:
-        return as_before(wanted, before.shape, given if wanted.port else given - {"port"})
-    if not wanted.port:
-        from pyredis_cluster.cli.up.free_ports import first_free
+    from pyredis_cluster.cli.run.suite import run_suite
+    from pyredis_cluster.testing.environment import parse_templates
 
-        reservation = held.enter_context(contextlib.closing(first_free(wanted)))
-        return replace(wanted, port=min(reservation.ports))
-    highest = wanted.ports[-1] + (BUS_PORT_OFFSET if wanted.is_cluster else 0)
-    if highest > HIGHEST_PORT:
-        raise click.BadParameter(f"too high for {len(wanted.ports)} nodes", param_hint="--port")
-    return wanted
+    try:
+        templates = parse_templates(variables)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="--env") from None
+    with wanted_nodes(context, for_tests=True) as wanted:
+        return run_suite(wanted, command, templates)
 
 
 @program.command()
@@ -255,7 +121,7 @@ def status(
     from pyredis_cluster.cli.status import watch as watch_status
 
     try:
-        asked = address_of(address or (f"127.0.0.1:{_FIRST_PORT}",))
+        asked = address_of(address or (f"127.0.0.1:{FIRST_PORT}",))
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
     credentials = Credentials(user, ask_password() if askpass else password, tls)

@@ -2,3 +2,6 @@
 
 INTERRUPTED = 130
 """The exit code after Ctrl-C, the same as that of a shell command ended by SIGINT."""
+
+NOT_EXECUTABLE, NOT_FOUND = 126, 127
+"""The exit codes of a shell for a command that it cannot start."""

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from pyredis_cluster.cli.exit_codes import INTERRUPTED
 
-SUBCOMMANDS = frozenset({"up", "status", "cluster"})
+SUBCOMMANDS = frozenset({"up", "run", "status", "cluster"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
 
 

@@ -25,6 +25,7 @@ Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]
        pyredis-cluster --check-system
        pyredis-cluster /path/to/sentinel.conf --sentinel
        pyredis-cluster up --help
+       pyredis-cluster run --help
        pyredis-cluster status --help
        pyredis-cluster cluster --help
 
@@ -36,6 +37,7 @@ Examples:
        pyredis-cluster --port 7000 --cluster-enabled yes
        pyredis-cluster /etc/myredis.conf --loglevel verbose -
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
+       pyredis-cluster run -- npm test (run a command with a cluster of its own)
        pyredis-cluster status 127.0.0.1:7000 --watch (show how it fares)
        pyredis-cluster cluster check 127.0.0.1:7000 (what redis-cli --cluster check does)"""
 

@@ -18,9 +18,14 @@ _RESERVED_FILES = 32
 _DEFAULT_PID_FILE = "/var/run/redis.pid"
 
 
-def exit_by_signal(number: int) -> None:
+def exit_by_signal(number: int, *, may_dump_core: bool = True) -> None:
     """Terminate this process by a signal, ignoring handlers, so that its parent process sees a crash."""
-    signal.signal(number, signal.SIG_DFL)
+    if not may_dump_core and sys.platform != "win32":
+        import resource
+
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    with contextlib.suppress(OSError):  # SIGKILL has no handler
+        signal.signal(number, signal.SIG_DFL)
     os.kill(os.getpid(), number)
 
 

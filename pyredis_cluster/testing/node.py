@@ -9,7 +9,6 @@ import random
 from collections import deque
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.config.config import Config
@@ -22,6 +21,7 @@ from pyredis_cluster.testing.clearing import clear
 from pyredis_cluster.testing.clock import Clock
 from pyredis_cluster.testing.direct.loop import OpenLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
+from pyredis_cluster.testing.environment import url_of
 from pyredis_cluster.testing.events import Event, NodeObserver, Timeline
 from pyredis_cluster.testing.faults import NodeFaults
 from pyredis_cluster.testing.local_client import LocalClient
@@ -176,10 +176,7 @@ class Node:
 
         With TLS, it begins with `rediss`.
         """
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        password = f":{quote(self.password, safe='')}@" if self.password else ""
-        scheme = "redis" if self.certificates is None else "rediss"
-        return f"{scheme}://{password}{host}:{self.port}"
+        return url_of(self.host, self.port, "", self.password or "", tls=self.certificates is not None)
 
     @property
     def certificates(self) -> Certificates | None:

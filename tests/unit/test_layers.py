@@ -63,16 +63,18 @@ COMMAND_ROOMS = (
 CLI_ROOMS = (
     ("health", "main"),
     ("commands",),
+    ("run",),
     ("cluster_subcommands", "status", "up"),
     ("cluster_runner", "redis_server"),
     ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
-    ("chores", "exit_codes", "keys", "printable", "taken_ports", "texts"),
+    ("chores", "exit_codes", "keys", "printable", "signals", "taken_ports", "texts"),
 )
 """The packages and modules of `cli/`, from the top. Each may only import from those after it."""
 
 
 UP_ROOMS = (
-    ("run",),
+    ("arguments", "run"),
+    ("hosting",),
     ("processes",),
     ("launch",),
     ("node",),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import random
 
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.testing.ports import PORTS, PortReservation
@@ -11,13 +12,17 @@ _FIRST = 7000
 _STEP = 10
 
 
-def first_free(shape: Shape) -> PortReservation:
+def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
     """Reserve consecutive free ports for all nodes, and in a cluster also the port of each one's cluster bus.
 
-    Other programs of this package do not take reserved ports. Raises UpError.
+    The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package
+    do not take reserved ports. Raises UpError.
     """
     count = len(shape.ports)
-    for first in range(_FIRST, PORTS.stop - count, _STEP):
+    firsts = list(range(PORTS.start if at_random else _FIRST, PORTS.stop - count, _STEP))
+    if at_random:
+        random.shuffle(firsts)
+    for first in firsts:
         with contextlib.suppress(RuntimeError):
             row = range(first, first + count)
             return PortReservation(count, with_bus=shape.is_cluster, among=row)

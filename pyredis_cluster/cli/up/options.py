@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -77,7 +77,8 @@ class UpOptions:
     """The options of `up`. Without a directory no data is kept; without `bind` only this host can connect.
 
     `directives` are configuration lines for all nodes, which override `config_file`. With `tls`, the
-    nodes accept only TLS connections, and `certificates` is the directory of their certificates.
+    nodes accept only TLS connections, and `certificates` is the directory of their certificates. With
+    `allows_faults`, the nodes have the command FAULT unless a directive says otherwise.
     """
 
     shape: Shape
@@ -89,6 +90,7 @@ class UpOptions:
     announce_port: int = 0
     tls: bool = False
     certificates: str = ""
+    allows_faults: bool = False
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -119,6 +121,19 @@ class UpOptions:
         whichever loopback address the connecting node listens on.
         """
         return "" if self.host == "127.0.0.1" else self.host
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """The nodes that a command line asks for. With `processes`, each gets a process of its own.
+
+    `given` names the fields of `options` that the command line has set. The others are taken from the last
+    start with the same directory.
+    """
+
+    options: UpOptions
+    processes: bool = False
+    given: Collection[str] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,7 +194,7 @@ def _with_absolute_path(line: bytes) -> bytes:
 
 
 def _similar(name: str) -> str:
-    options = ("primaries", "replicas", "sentinels", "processes", "announce", "config", "json")
+    options = ("primaries", "replicas", "sentinels", "standalone", "processes", "announce", "config", "json")
     similar = similar_name(name, options)
     return f" Did you mean --{similar}?" if similar else ""
 
@@ -262,7 +277,7 @@ def with_bind_of_file(options: UpOptions) -> UpOptions:
         )
     if options.config_file and not options.bind:
         options = replace(options, bind=shared_config(options).words("bind"))
-    if not options.shape.is_cluster and options.is_for_all_addresses:
+    if options.shape.sentinels and options.is_for_all_addresses:
         raise UpError("Sentinels tell clients one address of each server: give that to --bind.")
     return options
 
@@ -495,6 +510,8 @@ def _defaults(options: UpOptions) -> bytes:
         lines += [f"{name} {quote_word(os.fsencode(path)).decode()}" for name, path in files.items()]
     if options.directory is None:
         lines += ['save ""', "loglevel warning"]
+    if options.allows_faults:
+        lines.append("enable-fault-command yes")
     if not options.is_local:
         # The nodes listen on an address that other machines reach, so that clients there can connect.
         # Protected mode would refuse these clients.

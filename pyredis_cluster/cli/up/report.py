@@ -11,7 +11,6 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING
-from urllib.parse import quote
 
 from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.up.login import CLIENTS, Login, is_open, login_for
@@ -23,6 +22,7 @@ from pyredis_cluster.cli.up.options import (
 )
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.server.tls.certificates import certificates_in
+from pyredis_cluster.testing.environment import Endpoints, url_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.shape import LastStart
@@ -98,19 +98,16 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport]) -> str:
     `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels.
     """
     host = options.host
-    scheme = "rediss" if options.tls else "redis"
     nodes = []
     for report in reports:
         fields = asdict(report)
         primary_port = fields.pop("primary_port")
         login = Login(fields.pop("user"), fields.pop("password"))
-        user, password = [quote(word, safe="", errors="surrogateescape") for word in login]
-        sign_in = f"{user}:{password}@" if user or password else ""
         fields["id"] = fields.pop("node_id")
         fields |= {
             "host": host,
             "address": f"{host}:{report.port}",
-            "url": f"{scheme}://{sign_in}{_in_url(host)}:{report.port}",
+            "url": url_of(host, report.port, *login, tls=options.tls),
         }
         fields["primary"] = f"{host}:{primary_port}" if primary_port else None
         nodes.append(fields)
@@ -132,6 +129,21 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport]) -> str:
     return json.dumps(result | {"directory": options.directory})
 
 
+def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints:
+    """How clients reach the nodes."""
+    servers = sorted(
+        [each for each in reports if each.role != SENTINEL], key=lambda each: each.role != PRIMARY
+    )
+    sentinels = [(options.host, each.port) for each in reports if each.role == SENTINEL]
+    return Endpoints(
+        [(options.host, each.port) for each in servers],
+        *_login(reports),
+        sentinels=sentinels,
+        master_name=MASTER_NAME if sentinels else "",
+        certificates=certificates_in(options.certificates) if options.tls else None,
+    )
+
+
 def _login(reports: Iterable[NodeReport]) -> Login:
     """How clients sign in to the servers."""
     return next((Login(each.user, each.password) for each in reports if each.role != SENTINEL), Login())
@@ -148,6 +160,8 @@ def table(options: UpOptions, reports: Sequence[NodeReport], notes: Sequence[str
 
 def _headline(options: UpOptions) -> str:
     shape = options.shape
+    if len(shape.ports) == 1 and shape.standalone:
+        return "The server is ready."
     replicas = shape.primaries * shape.replicas
     counts = [_count(shape.primaries, "primary", "primaries")]
     counts += [_count(replicas, "replica", "replicas")] if replicas else []
@@ -234,6 +248,12 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
             ("redis-py", f'RedisCluster("{host}", {port}{py_login})'),
             ("look", f"pyredis-cluster status {host}:{port} --watch{status_login}"),
         ]
+    elif shape.standalone:
+        rows = [
+            ("redis-cli", f"redis-cli {cli} {port}{cli_login}"),
+            *tls_row,
+            ("redis-py", f'Redis("{host}", {port}{py_login})'),
+        ]
     else:
         sentinel_port = shape.ports[shape.server_count]
         rows = [
@@ -253,10 +273,6 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
 
 def _for_shell(word: str) -> str:
     return subprocess.list2cmdline([word]) if sys.platform == "win32" else shlex.quote(word)
-
-
-def _in_url(host: str) -> str:
-    return f"[{host}]" if ":" in host else host
 
 
 def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:

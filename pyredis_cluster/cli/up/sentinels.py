@@ -57,7 +57,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
         # old primary may still lack its `replicaof` line.
         is_primary = node.port == primary_port
         _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
-    login = login_for(node_config(options, servers[0]), SENTINELS, "sentinels")
+    login = login_for(node_config(options, servers[0]), SENTINELS, "sentinels" if sentinels else "")
     ids = [f"{random.randrange(_ID_COUNT):040x}" for _ in sentinels]
     for node, my_id in zip(sentinels, ids, strict=True):
         if not os.path.exists(node.conf_file):

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field
+from operator import itemgetter
 from typing import Any
 
 from pyredis_cluster.server.storage.files import WRITE, rename
@@ -23,14 +24,15 @@ class UpError(Exception):
 class Shape:
     """The number of nodes and the first port. These cannot change between starts with the same `--dir`.
 
-    `replicas` is the number for each primary. With sentinels there is one primary, and it does not run in
-    cluster mode.
+    `replicas` is the number for each primary. With sentinels or `standalone` there is one primary, and it
+    does not run in cluster mode.
     """
 
     primaries: int
     replicas: int
     sentinels: int
     port: int
+    standalone: bool = False
 
     @property
     def server_count(self) -> int:
@@ -45,7 +47,7 @@ class Shape:
     @property
     def is_cluster(self) -> bool:
         """Whether the nodes form a cluster."""
-        return not self.sentinels
+        return not (self.sentinels or self.standalone)
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +88,10 @@ def remembered(directory: str | None) -> LastStart | None:
 
 
 def _from_json(found: Any) -> LastStart:
-    shape = Shape(**{each.name: int(found[each.name]) for each in fields(Shape)})
+    primaries, replicas, sentinels, port = map(
+        int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
+    )
+    shape = Shape(primaries, replicas, sentinels, port, bool(found.get("standalone")))
     options = dict(found.get("options", {}))
     if options:
         options["bind"] = tuple(options["bind"])
@@ -121,8 +126,9 @@ def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
     """
     for name in sorted(given):
         if getattr(shape, name) != getattr(before, name):
+            how = "without --standalone" if name == "standalone" else f"with --{name} {getattr(before, name)}"
             raise UpError(
-                f"The directory holds nodes that were started with --{name} {getattr(before, name)}: leave"
-                f" --{name} out, or give another --dir."
+                f"The directory holds nodes that were started {how}: leave --{name} out, or give"
+                " another --dir."
             )
     return before

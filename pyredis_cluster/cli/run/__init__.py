@@ -1,0 +1,1 @@
+"""`pyredis-cluster run`: runs a command, such as a test suite, with nodes of its own."""

@@ -1,0 +1,88 @@
+"""The command of `pyredis-cluster run`, as a child process that has the terminal and gets the signals."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from pyredis_cluster.cli.exit_codes import NOT_EXECUTABLE, NOT_FOUND
+from pyredis_cluster.cli.signals import ENDING, handle_ending_signals
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.server.process import exit_by_signal
+
+_PASSED_ON: Final = (*ENDING, "SIGQUIT", "SIGUSR1", "SIGUSR2")
+_OF_KEYS: Final = ("SIGINT", "SIGQUIT", "SIGBREAK")
+"""Signals that a terminal sends to all its foreground processes when a key is pressed."""
+
+
+class Command:
+    """A program with its arguments. It can be run several times, one after another."""
+
+    def __init__(self, words: Sequence[str]) -> None:
+        self.words = list(words)
+        self.interrupted_by = 0
+        """The number of the last signal that has asked this process to end; 0 if none has."""
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def pass_on_signals(self, otherwise: Callable[[], object]) -> None:
+        """From now on, send signals on to the running command. Between runs, they call `otherwise`."""
+
+        def received(name: str) -> None:
+            number = signal.Signals[name]
+            if name in ENDING or name in _OF_KEYS or self._process is None:
+                self.interrupted_by = number
+            if self._process is None:
+                otherwise()
+            elif not (name in _OF_KEYS and _is_in_foreground()):
+                self._process.send_signal(number)
+
+        handle_ending_signals(received, _PASSED_ON)
+
+    async def run(self, environment: Mapping[str, str], **streams: Any) -> int:
+        """Run the command until it ends. Returns its exit code, or -N if signal N has ended it.
+
+        `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. If the program cannot be started,
+        a message says why, and the exit code is that of a shell.
+        """
+        name, *arguments = self.words
+        # Windows itself finds only `.exe` files, but programs such as npm and mvn are `.cmd` files.
+        path = shutil.which(name, path=environment.get("PATH")) if sys.platform == "win32" else None
+        try:
+            self._process = subprocess.Popen([path or name, *arguments], env=environment, **streams)  # noqa: ASYNC220
+        except OSError as error:
+            complain(f"Cannot run {name}: {error.strerror}")
+            return NOT_FOUND if isinstance(error, FileNotFoundError) else NOT_EXECUTABLE
+        try:
+            return await asyncio.to_thread(self._process.wait)
+        finally:
+            self._process.kill()  # It still runs only if this call was cancelled.
+            self._process = None
+
+
+def _is_in_foreground() -> bool:
+    """Whether this process, and so the command, gets the signals of the terminal's keys."""
+    if sys.platform == "win32":
+        return True
+    with contextlib.suppress(OSError), open("/dev/tty", "rb", buffering=0) as terminal:
+        return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()
+    return False
+
+
+def end_as(exit_code: int) -> int:
+    """Return the exit code for this process, so that it ends as the command did.
+
+    If that was by a signal, this process ends by the same signal at once: a shell leaves a loop or a script
+    only if Ctrl-C has ended a command in this way.
+    """
+    if exit_code >= 0:
+        return exit_code
+    # A core dump of this process would overwrite that of the command.
+    exit_by_signal(-exit_code, may_dump_core=False)
+    return 128 - exit_code

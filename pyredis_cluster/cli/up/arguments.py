@@ -1,0 +1,213 @@
+"""The options on the command line that `up` and `run` have in common."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from typing import Any, Final
+
+import click
+from click.core import ParameterSource
+
+from pyredis_cluster.cli.up.options import BUS_PORT_OFFSET, HIGHEST_PORT, UpOptions, Wanted, directives_of
+from pyredis_cluster.cli.up.shape import Shape, UpError, as_before, remembered
+from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
+
+AUTO: Final = "auto"
+FIRST_PORT: Final = 7000
+WITH_DIRECTIVES: Final = {"ignore_unknown_options": True, "allow_extra_args": True}
+"""The settings of a click command that takes `--DIRECTIVE VALUE`."""
+
+_REPLICAS_OF_A_CLUSTER, _REPLICAS_OF_A_GROUP = 1, 2
+
+
+class _Port(click.ParamType):  # type: ignore[type-arg]
+    """A port number, or `auto`."""
+
+    name = "port"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """The port number; 0 for `auto`."""
+        if value == AUTO:
+            return 0
+        return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
+
+
+def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
+    """A decorator that adds the options for the nodes to a command. `wanted_nodes` reads them."""
+    options = (
+        click.option(
+            "--primaries",
+            type=click.IntRange(1, 1000),
+            default=3,
+            show_default=True,
+            help="The number of primaries, which share the slots.",
+        ),
+        click.option(
+            "--replicas",
+            type=click.IntRange(0, 100),
+            help=f"The number of replicas for each primary.  [default: {_REPLICAS_OF_A_CLUSTER},"
+            f" with --sentinels {_REPLICAS_OF_A_GROUP}, with --standalone 0]",
+        ),
+        click.option("--standalone", is_flag=True, help="Start one server instead of a cluster."),
+        click.option(
+            "--sentinels",
+            type=click.IntRange(1, 100),
+            help="Start a primary, its replicas and this number of sentinels instead of a cluster.",
+        ),
+        click.option(
+            "--port",
+            type=_Port(),
+            metavar="PORT|auto",
+            default=default_port,
+            show_default=True,
+            help="Port of the first node; the others have the next ones. Cluster nodes also use their"
+            " port + 10000. `auto` finds free ports.",
+        ),
+        click.option(
+            "--bind",
+            multiple=True,
+            metavar="ADDRESS",
+            help="Address to listen on; may be given several times.  [default: 127.0.0.1]",
+        ),
+        click.option(
+            "--announce",
+            metavar="HOST[:PORT]",
+            help="Address that clients on other machines are told, if ports are forwarded. PORT is that of"
+            " the first node.",
+        ),
+        click.option(
+            "--dir",
+            "directory",
+            type=click.Path(file_okay=False),
+            help="Keep data, options and logs in this directory for the next start.",
+        ),
+        click.option(
+            "--config",
+            "config_file",
+            type=click.Path(),
+            metavar="FILE",
+            help="A redis.conf for all nodes, except for directives such as port and dir.",
+        ),
+        click.option(
+            "--redis-version",
+            type=click.Choice(NAMES),
+            help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
+        ),
+        click.option(
+            "--valkey-version", type=click.Choice(VALKEY_NAMES), help="Emulate this version of Valkey."
+        ),
+        click.option(
+            "--tls",
+            is_flag=True,
+            help="Use TLS for clients and between the nodes, with new certificates in the directory.",
+        ),
+        click.option("--processes", is_flag=True, help="Run each node in its own process."),
+    )
+
+    def add(function: Callable[..., int]) -> Callable[..., int]:
+        for option in reversed(options):
+            function = option(function)
+        return function
+
+    return add
+
+
+@contextlib.contextmanager
+def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator[Wanted]:
+    """The nodes that the options ask for. Ports found by `--port auto` stay reserved during the block.
+
+    With `for_tests`, FAULT is allowed, and free ports are chosen at random. Raises click.ClickException.
+    """
+    values = context.params
+    given = {name for name in values if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
+    shape = _shape(values, given)
+    directives = _directives(context)
+    with contextlib.ExitStack() as held:
+        try:
+            shape = _placed(shape, given, values["directory"], held, at_random=for_tests)
+        except UpError as error:
+            raise click.ClickException(str(error)) from None
+        options = UpOptions(
+            shape,
+            values["bind"],
+            values["directory"],
+            values["config_file"],
+            directives,
+            *_announced(values["announce"]),
+            values["tls"],
+            allows_faults=for_tests,
+        )
+        yield Wanted(options, values["processes"], given & {"bind", "config_file", "announce"})
+
+
+def _shape(values: dict[str, Any], given: set[str]) -> Shape:
+    """The numbers of nodes and the first port, which is 0 for `auto`. Raises click.UsageError."""
+    primaries, replicas, sentinels = values["primaries"], values["replicas"], values["sentinels"] or 0
+    standalone = values["standalone"]
+    if standalone and sentinels:
+        raise click.UsageError("--standalone cannot be used with --sentinels.")
+    if standalone or sentinels:
+        option = "--sentinels, which watch" if sentinels else "--standalone, which starts"
+        if "primaries" in given and primaries != 1:
+            raise click.UsageError(f"--primaries cannot be used with {option} one primary.")
+        if values["announce"]:
+            raise click.UsageError(
+                "--announce cannot be used with --sentinels: clients are told the addresses of --bind."
+                if sentinels
+                else "--announce cannot be used with --standalone: the server tells clients no address."
+            )
+        primaries = 1
+    if replicas is None:
+        replicas = 0 if standalone else _REPLICAS_OF_A_GROUP if sentinels else _REPLICAS_OF_A_CLUSTER
+    return Shape(primaries, replicas, sentinels, values["port"], standalone)
+
+
+def _directives(context: click.Context) -> bytes:
+    """The configuration lines for the version and for each `--DIRECTIVE VALUE`. Raises click.UsageError."""
+    redis_version, valkey_version = context.params["redis_version"], context.params["valkey_version"]
+    if redis_version and valkey_version:
+        raise click.UsageError("--redis-version cannot be used with --valkey-version.")
+    words = [*context.args, *(["--redis-version", redis_version] if redis_version else [])]
+    words += ["--valkey-version", valkey_version] if valkey_version else []
+    try:
+        return directives_of(words)
+    except UpError as error:
+        raise click.UsageError(str(error)) from None
+
+
+def _announced(announce: str | None) -> tuple[str, int]:
+    """The host and port in the value of --announce; the port is 0 if only a host is given."""
+    if not announce:
+        return "", 0
+    host, colon, port = announce.rpartition(":")
+    if not colon or (":" in host and not announce.startswith("[")) or port.endswith("]"):
+        return announce.strip("[]"), 0
+    if not port.isdecimal() or not 0 < int(port) <= HIGHEST_PORT:
+        raise click.BadParameter(f"{announce} is not HOST or HOST:PORT", param_hint="--announce")
+    return host.strip("[]"), int(port)
+
+
+def _placed(
+    wanted: Shape, given: set[str], directory: str | None, held: contextlib.ExitStack, *, at_random: bool
+) -> Shape:
+    """Decide how many nodes are started, and on which ports.
+
+    Returns the node counts and port stored in `directory` by the last start, or else `wanted`. With `--port
+    auto`, a new directory gets free ports, which stay reserved until `held` is closed. `given` names the
+    options set on the command line. Raises UpError, for example if one of them differs from the last start.
+    """
+    before = remembered(directory)
+    if before is not None:
+        compared = {"primaries", "replicas", "sentinels", "standalone", *(["port"] if wanted.port else [])}
+        return as_before(wanted, before.shape, given & compared)
+    if not wanted.port:
+        from pyredis_cluster.cli.up.free_ports import first_free
+
+        reservation = held.enter_context(contextlib.closing(first_free(wanted, at_random=at_random)))
+        return replace(wanted, port=min(reservation.ports))
+    highest = wanted.ports[-1] + (BUS_PORT_OFFSET if wanted.is_cluster else 0)
+    if highest > HIGHEST_PORT:
+        raise click.BadParameter(f"too high for {len(wanted.ports)} nodes", param_hint="--port")
+    return wanted

@@ -1,0 +1,249 @@
+"""Prepares and starts the nodes of `up` and `run`: directory, certificates, processes and event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import tempfile
+from collections.abc import Callable, Coroutine, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from pyredis_cluster.cli.redis_server import run_loop
+from pyredis_cluster.cli.up.options import (
+    BUS_PORT_OFFSET,
+    NodePlan,
+    UpOptions,
+    Wanted,
+    has_secrets,
+    node_config,
+    plan,
+    require_possible,
+    require_same_data,
+    shared_config,
+    this_start,
+    with_bind_of_file,
+    with_options_of,
+    without_refused,
+)
+from pyredis_cluster.cli.up.report import NodeReport, complain, notes_of
+from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
+from pyredis_cluster.server.errors import StartError
+
+MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
+Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
+
+
+class Fleet(Protocol):
+    """The nodes of one `pyredis-cluster up`: all in this process, or each in a process of its own."""
+
+    async def start(self) -> None:
+        """Start all nodes and wait until they are ready. Raises StartError and UpError."""
+
+    def stop(self, signal_name: str = "", *, force: bool = False) -> None:
+        """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
+
+        A node that cannot save its data keeps running, and a message says so, unless `force` is set.
+        """
+
+    @property
+    def goes_on(self) -> bool:
+        """Whether a node still runs after `stop` because it cannot save its data."""
+
+    def kill(self) -> None:
+        """End the nodes at once, without saving, if each has a process of its own. Otherwise do nothing."""
+
+    async def wait_until_stopped(self) -> int:
+        """Wait until the last node has ended. Returns the exit code."""
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether `stop` has been called."""
+
+    def reports(self) -> Sequence[NodeReport]:
+        """The present role and slots of each node."""
+
+
+@dataclass(frozen=True, slots=True)
+class Nodes:
+    """Nodes that are prepared. Their files are in `directory`, which is temporary without --dir.
+
+    `notes` tell the user the effect of the options. `to_remember` is stored in --dir after the start.
+    """
+
+    fleet: Fleet
+    options: UpOptions
+    directory: str
+    notes: Sequence[str]
+    to_remember: LastStart
+
+    async def start(self) -> None:
+        """Start all nodes, and wait until they are ready or were stopped.
+
+        If they cannot be started, ends them and raises UpError. Raises OSError.
+        """
+        failure = await _start(self.fleet)
+        if failure:
+            await self.end()
+            raise UpError(_explained(failure, self.options, self.directory))
+        if not self.fleet.is_stopped:
+            remember(self.options.directory, self.to_remember)
+
+    def stop(self) -> None:
+        """Have all nodes end, even those that cannot save their data."""
+        if not self.fleet.is_stopped:
+            self.fleet.stop(force=True)
+
+    async def end(self) -> None:
+        """Call `stop`, and wait until all nodes have ended."""
+        self.stop()
+        await self.fleet.wait_until_stopped()
+
+
+def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]]) -> int:
+    """Prepare the nodes, and run `use` in their event loop. It starts and ends them.
+
+    Returns the exit code that `use` returns, or 1 after printing an UpError or OSError.
+    """
+    options = wanted.options
+    # This imports the modules that the nodes need. It comes first: if an import fails, there is nothing to
+    # clean up yet.
+    launch = _processes() if wanted.processes else _here()
+    try:
+        last = remembered(options.directory)
+        dropped: list[str] = []
+        if last is not None:
+            options, dropped = without_refused(
+                last, with_options_of(last, options, wanted.given), options.directives
+            )
+        for note in dropped:
+            complain(note)
+        chosen, options = options, with_bind_of_file(options)
+        with _directory(options.directory) as directory:
+            if options.tls:
+                options = _with_certificates(options, directory)
+            config = shared_config(options)
+            require_possible(options, config)
+            if last is not None:
+                require_same_data(last, options, config)
+            plans = plan(options, directory)
+            if last is not None and not last.host:
+                _mark_old_files(options, plans)
+            start = this_start(chosen, options.host, config)
+            notes = notes_of(options, config, last)
+            make_fleet = launch(options, plans)
+            return run_loop(lambda loop: use(Nodes(make_fleet(loop), options, directory, notes, start)))
+    except UpError as error:
+        complain(str(error))
+    except OSError as error:
+        complain(f"{error.filename}: {error.strerror}" if error.filename else str(error))
+    return 1
+
+
+@contextlib.contextmanager
+def _directory(wanted: str | None) -> Iterator[str]:
+    if wanted is not None:
+        os.makedirs(wanted, exist_ok=True)
+        yield os.path.abspath(wanted)
+        return
+    with tempfile.TemporaryDirectory(prefix="pyredis-cluster-") as directory:
+        yield directory
+
+
+def _with_certificates(options: UpOptions, directory: str) -> UpOptions:
+    """The options with certificates in `directory`, which are created if they are missing.
+
+    Raises UpError.
+    """
+    from pyredis_cluster.server.tls.certificates import (
+        MissingLibraryError,
+        certificates_in,
+        create_certificates,
+    )
+
+    home = os.path.join(directory, "tls")
+    if not all(os.path.exists(path) for path in certificates_in(home)):
+        os.makedirs(home, exist_ok=True)
+        names = [address.removeprefix("-") for address in options.addresses]
+        names = [name for name in (*names, options.host, options.announce) if name and "*" not in name]
+        try:
+            create_certificates(home, names)
+        except MissingLibraryError as error:
+            raise UpError(f"--tls: {error}") from None
+    return replace(options, certificates=home)
+
+
+def _here() -> Launch:
+    from pyredis_cluster.cli.up.local import LocalFleet
+
+    return lambda options, plans: lambda loop: LocalFleet(loop, options, plans)
+
+
+def _processes() -> Launch:
+    from pyredis_cluster.cli.up.launch import import_all, launch_all
+    from pyredis_cluster.cli.up.processes import ProcessFleet
+
+    def launch(options: UpOptions, plans: Sequence[NodePlan]) -> MakeFleet:
+        launched = launch_all(
+            [f"{options.host}:{node.port}" for node in plans], has_secrets=has_secrets(options)
+        )
+        return lambda loop: ProcessFleet(loop, options, plans, launched)
+
+    import_all()
+    return launch
+
+
+def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
+    """For each node, add the mark file that records when the AOF was turned off (see `mark_old_aof`).
+
+    Directories from older versions of `up` lack this file.
+    """
+    from pyredis_cluster.cli.up.data import mark_old_aof
+
+    for node in plans:
+        if not node.is_sentinel:
+            mark_old_aof(node_config(options, node))
+
+
+async def _start(fleet: Fleet) -> str:
+    """Start all nodes, and wait until they are ready or were stopped.
+
+    Returns why they cannot be started, or an empty text.
+    """
+    ready = asyncio.ensure_future(fleet.start())
+    stopped = asyncio.ensure_future(fleet.wait_until_stopped())
+    await asyncio.wait((ready, stopped), return_when=asyncio.FIRST_COMPLETED)
+    stopped.cancel()
+    if not ready.done():
+        ready.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await ready
+        return ""
+    error = ready.exception()
+    if error is None or fleet.is_stopped:
+        return ""
+    if isinstance(error, (UpError, StartError)):
+        return str(error) or "The nodes cannot be started."
+    raise error
+
+
+def _explained(failure: str, options: UpOptions, directory: str) -> str:
+    """The message for a failed start: the ports that are taken, or `failure` if all ports are free."""
+    # Imported here, because only a failed start needs it.
+    from pyredis_cluster.cli.taken_ports import describe_taken, taken
+
+    shape = options.shape
+    ports = list(shape.ports)
+    bus_ports: range | tuple[()] = ()
+    if shape.is_cluster:
+        bus_ports = range(ports[0] + BUS_PORT_OFFSET, ports[-1] + BUS_PORT_OFFSET + 1)
+    missing = taken(options.host, [*ports, *bus_ports])
+    if missing:
+        remedy = "`--port auto` finds free ports, `--port N` names others."
+        if remembered(options.directory) is not None:
+            remedy = f"The nodes in {options.directory} need the ports of their last start."
+        return f"{describe_taken(missing, bus_ports, options.host)}\nNothing was started. {remedy}"
+    if options.directory is not None:
+        failure += f"\nThe logs are in {directory}/<port>/."
+    return failure

@@ -1,0 +1,93 @@
+"""The environment variables in which a program under test finds its servers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+from urllib.parse import quote
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.tls.certificates import Certificates
+
+FIELDS: Final = (
+    *("url", "host", "port", "nodes", "username", "password"),
+    *("sentinels", "master_name", "tls_ca", "tls_cert", "tls_key"),
+)
+"""The names that a template may have in braces. The standard variable for `url` is `REDIS_URL`, and so on."""
+
+_FIELD: Final = re.compile(r"\{([a-z_]+)\}")
+_ASSIGNMENT: Final = re.compile(r"([^=\s]+)\s*=\s*(.*)", re.DOTALL)
+
+
+@dataclass(frozen=True, slots=True)
+class Endpoints:
+    """How clients reach a group of servers. `nodes` has the host and port of each, a primary first."""
+
+    nodes: Sequence[tuple[str, int]]
+    username: str = ""
+    password: str = ""
+    sentinels: Sequence[tuple[str, int]] = ()
+    master_name: str = ""
+    certificates: Certificates | None = None
+
+    def fields(self) -> dict[str, str]:
+        """The value for each name in `FIELDS`; empty if these servers have no such thing."""
+        host, port = self.nodes[0]
+        files = self.certificates
+        return {
+            "url": url_of(host, port, self.username, self.password, tls=files is not None),
+            "host": host,
+            "port": str(port),
+            "nodes": ",".join([_address(*each) for each in self.nodes]),
+            "username": self.username,
+            "password": self.password,
+            "sentinels": ",".join([_address(*each) for each in self.sentinels]),
+            "master_name": self.master_name,
+            "tls_ca": files.ca if files else "",
+            "tls_cert": files.client if files else "",
+            "tls_key": files.client_key if files else "",
+        }
+
+    def variables(self, templates: Mapping[str, str]) -> dict[str, str]:
+        """The value of each variable: its template, with the fields filled in."""
+        fields = self.fields()
+        return {name: _FIELD.sub(lambda found: fields[found[1]], text) for name, text in templates.items()}
+
+    def environment(self, inherited: Mapping[str, str], templates: Mapping[str, str]) -> dict[str, str]:
+        """A copy of `inherited` with the standard variables and those of `templates`.
+
+        Standard variables without a value are removed, because an inherited one belongs to other servers.
+        """
+        standard = {f"REDIS_{name.upper()}": value for name, value in self.fields().items()}
+        kept = {name: value for name, value in inherited.items() if name not in standard}
+        return kept | {name: value for name, value in standard.items() if value} | self.variables(templates)
+
+
+def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
+    """The template of each variable, from texts such as `CACHE={url}/1`.
+
+    Raises ValueError for a text of another form, and for a name in braces that is not in `FIELDS`.
+    """
+    templates = {}
+    for text in assignments:
+        found = _ASSIGNMENT.fullmatch(text)
+        if found is None:
+            raise ValueError(f"{text!r} is not NAME=TEMPLATE, such as CACHE={{url}}")
+        for name in _FIELD.findall(found[2]):
+            if name not in FIELDS:
+                raise ValueError(f"{text!r}: there is no field {{{name}}}, but {', '.join(FIELDS)}")
+        templates[found[1]] = found[2]
+    return templates
+
+
+def url_of(host: str, port: int, user: str = "", password: str = "", *, tls: bool = False) -> str:
+    """The URL of a server, such as `redis://user:password@host:port`."""
+    user, password = [quote(word, safe="", errors="surrogateescape") for word in (user, password)]
+    sign_in = f"{user}:{password}@" if user or password else ""
+    return f"{'rediss' if tls else 'redis'}://{sign_in}{_address(host, port)}"
+
+
+def _address(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
