@@ -180,9 +180,16 @@ class Server:
 
         If that fails, log the reason, close everything, and raise `StartError`.
         """
+        self.state.update_time()
+        began_s = self.loop.time()
         if self.config.is_sentinel:
             self._start_as_sentinel()
-            return
+        else:
+            await self._start_with_data()
+        # The start has no timer by which a stall would be noticed, and the first pings bear its time.
+        self._stalls.check(began_s)
+
+    async def _start_with_data(self) -> None:
         self.log.role = "M"
         self.replication_roles.start()
         self._announce_mode()

@@ -56,7 +56,8 @@ class LocalCluster:
                 serve_at_once(server)
         for node in self._nodes():
             node.settings.suspects_nobody = False
-            node.core.clock_moved()
+        for server in self.servers:
+            server.clock_moved()
         self._is_unfinished = False
 
     def _found(self) -> bool:

@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, virtual_time
+from pyredis_cluster.server.cron import Cron
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.stalls import Stalls
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
@@ -96,3 +97,33 @@ def test_nodes_wait_for_those_that_are_yet_to_start(monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(Server, "start", start_slowly)
     scenario()
+
+
+@pytest.fixture
+def stalling_starts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Stall while a server starts, when it has no timer that could be late."""
+    start = Cron.start
+
+    def start_late(cron: Cron) -> None:
+        stall(3)
+        start(cron)
+
+    monkeypatch.setattr(Cron, "start", start_late)
+
+
+@pytest.mark.usefixtures("stalling_starts")
+@virtual_time
+async def test_cluster_nodes_do_not_count_a_stall_of_their_start() -> None:
+    async with Cluster(node_timeout_ms=500) as cluster:
+        await asyncio.sleep(2)
+        assert "Cluster state changed: fail" not in cluster.log
+        assert "as failing" not in cluster.log
+
+
+@pytest.mark.usefixtures("stalling_starts")
+@virtual_time
+async def test_sentinels_do_not_count_a_stall_of_their_start() -> None:
+    async with SentinelGroup(down_after_ms=500) as group:
+        await asyncio.sleep(2)
+        assert "+sdown" not in group.log
+        assert "+tilt" not in group.log
