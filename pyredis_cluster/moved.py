@@ -27,7 +27,7 @@ MOVED: dict[str, str] = {
     "cli.up_data": "cli.up.data",
     "cli.up_group": "cli.up.sentinels",
     "cli.up_launch": "cli.up.launch",
-    "cli.up_local": "cli.up.local",
+    "cli.up_local": "cli.up.local cli.up.logs",
     "cli.up_login": "cli.up.login",
     "cli.up_member": "cli.up.member",
     "cli.up_node": "cli.up.node",

@@ -13,18 +13,18 @@ from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.server.groups.local_cluster import LocalCluster
 from pyredis_cluster.server.groups.server_group import cut
 from pyredis_cluster.testing.blocking import BlockingCluster
-from pyredis_cluster.testing.cluster_node import ClusterNode, slot_of, view_of
+from pyredis_cluster.testing.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.membership import introduce, promote, replace_in_cluster
 from pyredis_cluster.testing.node import Surroundings, until
-from pyredis_cluster.testing.obstacles import View, is_unchanged, obstacles
+from pyredis_cluster.testing.obstacles import View, are_caught_up, first_view, is_unchanged, obstacles
 from pyredis_cluster.testing.settings import (
     DirectiveValue,
     set_password_of_replicas,
     with_version,
 )
-from pyredis_cluster.testing.slot_migration import SlotMigration
+from pyredis_cluster.testing.slot_migration import SlotMigration, owner_of, whole_owner
 from pyredis_cluster.testing.snapshot import ClusterSnapshot, has_same_owners
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ class Cluster(Hosted[ClusterNode]):
             surroundings.random,
         )
         await self._begin(self._nodes_conf)
-        self._first_view = {each[0]: each[1:] for each in view_of(self.nodes[0])}
+        self._first_view = first_view(self.nodes[0])
 
     def _new_node(self, node: ClusterNode) -> NewNode:
         port, tls_port = (0, node.port) if self._tls else (node.port, 0)
@@ -225,11 +225,7 @@ class Cluster(Hosted[ClusterNode]):
         )
 
     def _is_caught_up(self) -> bool:
-        offsets = {node.node_id: node.server.state.replication.offset for node in self.nodes}
-        return all(
-            node.server.replication_roles.processed_offset == offsets[node.primary_id]
-            for node in self.replicas
-        )
+        return are_caught_up(self.nodes)
 
     async def __aenter__(self) -> Cluster:
         await self.start()
@@ -258,12 +254,7 @@ class Cluster(Hosted[ClusterNode]):
         `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
         ValueError for a number that is not a slot.
         """
-        slot = slot_of(key)
-        owners = [node for node in self.primaries if node.core.state.slots[slot] is node.core.state.myself]
-        if not owners:
-            raise LookupError(f"no running node owns slot {slot}")
-        # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
-        return max(owners, key=lambda node: node.core.state.myself.config_epoch)
+        return owner_of(slot_of(key), self.primaries)
 
     def replicas_for(self, key: str | bytes | int) -> list[ClusterNode]:
         """Return the running replicas of the primary that owns the slot of a key.
@@ -363,7 +354,7 @@ class Cluster(Hosted[ClusterNode]):
             await move_atomically({slot: self.node_for(slot) for slot in slots}, to, self.primaries)
             return
         for slot in slots:
-            source = await self._whole_owner(slot, to)
+            source = await whole_owner(slot_of(slot), to, self.primaries, SlotMigration)
             if source is not to:
                 migration = SlotMigration(slot, source, to)
                 migration.open()
@@ -396,7 +387,7 @@ class Cluster(Hosted[ClusterNode]):
         if to is None:
             primaries = self.primaries
             to = primaries[(primaries.index(source) + 1) % len(primaries)]
-        source = await self._whole_owner(number, to)
+        source = await whole_owner(number, to, self.primaries, SlotMigration)
         if atomic:
             from pyredis_cluster.testing.atomic_migration import AtomicMigration, share_secret
 
@@ -407,20 +398,6 @@ class Cluster(Hosted[ClusterNode]):
         migration.open()
         await migration.move_keys(moved)
         return migration
-
-    async def _whole_owner(self, slot: int, to: ClusterNode) -> ClusterNode:
-        """The primary that has all keys of a slot which is about to move to `to`.
-
-        If the slot is migrating to a third primary, that migration is finished first, because clients would
-        otherwise no longer find the keys that the third primary has already.
-        """
-        owner = self.node_for(slot)
-        begun = owner.core.state.migrating_to.get(slot)
-        if begun is None or begun.node_id == to.node_id:
-            return owner
-        target = next(node for node in self.nodes if node.node_id == begun.node_id)
-        await SlotMigration(slot, owner, target).finish(self.primaries)
-        return target
 
     def partition(
         self, some: Iterable[ClusterNode], others: Iterable[ClusterNode], *, one_way: bool = False

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.server.groups.readiness import driver_of
 from pyredis_cluster.testing.node import Node
 
 if TYPE_CHECKING:
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
 
     from pyredis_cluster.cluster.core import ClusterCore
     from pyredis_cluster.server.cluster.driver import ClusterDriver as RunningNode
+    from pyredis_cluster.server.groups.server_group import Member
 
 
 class ClusterNode(Node):
@@ -95,9 +97,9 @@ def slot_of(key: str | bytes | int) -> int:
     return key_slot(key.encode() if isinstance(key, str) else key)
 
 
-def view_of(node: ClusterNode) -> frozenset[tuple[str, str, bytes]]:
+def view_of(node: Member) -> frozenset[tuple[str, str, bytes]]:
     """All nodes of the cluster as `node` sees them: the id, the id of the primary, and the slots of each."""
     return frozenset(
         (known.node_id, known.primary.node_id if known.primary is not None else "", bytes(known.slots))
-        for known in node.core.state.nodes.values()
+        for known in driver_of(node).core.state.nodes.values()
     )

@@ -1,4 +1,4 @@
-"""The events on the servers of a test, in one list."""
+"""The events on the servers of a test, or of `up` and `run`, in one list."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
     from pyredis_cluster.execution.table import Entry
     from pyredis_cluster.protocol.errors import CommandError
+    from pyredis_cluster.server.server import Server
 
 _EVENTS_KEPT: Final = 1000
 _MOST_CHARACTERS: Final = 300
@@ -27,12 +28,14 @@ class Event:
     """An event on a server, such as a failure, a vote, a change of slots or an error reply to a client.
 
     `time_s` is in seconds after the start of the servers or of the test, `node` the address of the server
-    that reports it, `what` its text, and `count` how often it happened in a row.
+    that reports it, `what` its text, and `count` how often it happened in a row. `is_error` tells that it is
+    an error reply.
     """
 
-    __slots__ = ("count", "node", "time_s", "what")
+    __slots__ = ("count", "is_error", "node", "time_s", "what")
 
-    def __init__(self, time_s: float, node: str, what: str) -> None:
+    def __init__(self, time_s: float, node: str, what: str, *, is_error: bool = False) -> None:
+        self.is_error = is_error
         self.time_s = time_s
         self.node = node
         self.what = what
@@ -54,6 +57,8 @@ class Timeline:
         self._begun_s = now_s()
         self._errors: dict[tuple[str, str], Event] = {}
         self.events: deque[Event] = deque(maxlen=_EVENTS_KEPT)
+        self.listeners: list[Callable[[Event], object]] = []
+        """Functions that are called with each new event, but not for a repetition."""
 
     def begin(self) -> None:
         """Delete all events, and measure the time of later events from now."""
@@ -74,13 +79,15 @@ class Timeline:
         """
         event = self._errors.get((node, kind))
         if event is None:
-            self._errors[node, kind] = self._add(node, what)
+            self._errors[node, kind] = self._add(node, what, is_error=True)
         else:
             event.count += 1
 
-    def _add(self, node: str, what: str) -> Event:
-        event = Event(self._now_s() - self._begun_s, node, what[:_MOST_CHARACTERS])
+    def _add(self, node: str, what: str, *, is_error: bool = False) -> Event:
+        event = Event(self._now_s() - self._begun_s, node, what[:_MOST_CHARACTERS], is_error=is_error)
         self.events.append(event)
+        for listener in self.listeners:
+            listener(event)
         return event
 
     def __str__(self) -> str:
@@ -125,3 +132,10 @@ class NodeObserver:
             return
         for what in self._watch.changes():
             self._timeline.note(self._node, what)
+
+
+def observe(server: Server, timeline: Timeline, address: str) -> None:
+    """From now on, add the events of the server at `address` to `timeline`."""
+    observer = NodeObserver(timeline, address, lambda: server.cluster.core if server.cluster else None)
+    server.state.observer = observer
+    observer.cluster_changed()

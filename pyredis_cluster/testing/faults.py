@@ -31,6 +31,7 @@ class Requests(TypedDict, total=False):
     * `commands`: names such as `get` or `config|set`; all commands if there are none
     * `key`: a glob pattern for the key
     * `slots`: a `range` of slots, one of which the key must be in
+    * `after`: how many of these requests pass first
     * `times`: how often the fault happens at most
     * `probability`: how likely it happens, above 0 and at most 1
     """
@@ -38,6 +39,7 @@ class Requests(TypedDict, total=False):
     commands: str | Iterable[str]
     key: str | bytes | None
     slots: range
+    after: int
     times: int | None
     probability: float
 
@@ -83,48 +85,48 @@ class NodeFaults:
     def error(self, message: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply with an error such as `LOADING …` or `BUSY …` instead of running requests.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.ERROR, message, **requests)
 
     def moved(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with MOVED to `address` (`host:port`), whoever owns the slot.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.MOVED, address, **requests)
 
     def ask(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with ASK to `address` (`host:port`), whoever owns the slot.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.ASK, address, **requests)
 
     def cut(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, send half of the reply, and close the connection.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.CUT, **requests)
 
     def silence(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, but send neither this reply nor any later one on the connection.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.SILENCE, **requests)
 
     def close(self, **requests: Unpack[Requests]) -> int:
         """Make the server close the connection when a request arrives, without running the request.
 
-        `commands`, `key`, `slots`, `times` and `probability` choose the requests (see `Requests`). Returns
-        the number of the fault. Raises ValueError for impossible values.
+        `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
+        Returns the number of the fault. Raises ValueError for impossible values.
         """
         return self._reply(Action.CLOSE, **requests)
 
@@ -141,7 +143,11 @@ class NodeFaults:
             _address(argument)
         pattern = key.encode() if isinstance(key, str) else key
         slots = requests.get("slots", ALL_SLOTS)
-        return self._begin(ReplyFault(action, argument.encode(), names, pattern, slots, times, probability))
+        after = requests.get("after", 0)
+        if after < 0:
+            raise ValueError(f"after {after}: the number of requests that pass first is at least 0")
+        made = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
+        return self._begin(made)
 
     def wire(self, *, wires: str | Iterable[str] = (), **trouble: Unpack[Trouble]) -> int:
         """Delay, slow down, block or close connections.

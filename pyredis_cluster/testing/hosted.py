@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.groups.server_group import LocalServerGroup
 from pyredis_cluster.testing.clock import Clock
+from pyredis_cluster.testing.control import LocalControl
 from pyredis_cluster.testing.events import Event
 from pyredis_cluster.testing.loop_thread import SHARED, running_loop
 from pyredis_cluster.testing.node import Node, Surroundings
@@ -59,13 +60,19 @@ class Hosted(ABC, Generic[_NodeT]):
     async def _make(self, surroundings: Surroundings, ports: Sequence[int]) -> None:
         """Create servers on these ports, add them to `nodes` and start them. Raises StartError."""
 
+    @abstractmethod
+    async def reset(self) -> None:
+        """Return to the state after the start."""
+
     async def start(self) -> None:
         """Start all servers and wait until they are ready. Raises StartError with the reason."""
         tries = _STARTS_TRIED if self._ports is None else 1
         while True:
             self._surroundings = Surroundings(running_loop(), seed=self._seed)
-            self._surroundings.server_group = LocalServerGroup(
-                lambda: self.nodes, self._surroundings.time, self._replace
+            group = LocalServerGroup(lambda: self.nodes, self._surroundings.time, self._replace)
+            self._surroundings.server_group = group
+            self._surroundings.control = LocalControl(
+                lambda: self.nodes, self.reset, self._surroundings.timeline, group.work
             )
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()

@@ -15,7 +15,7 @@ from pyredis_cluster.execution.maintenance.replacement import (
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.server.groups.readiness import is_in_sync
+from pyredis_cluster.server.groups.readiness import driver_of, is_in_sync
 from pyredis_cluster.server.groups.server_group import Member
 from pyredis_cluster.testing.node import until
 
@@ -33,33 +33,24 @@ _FAIL_OVER_S = 6.0
 _NO_SLOTS = CommandError("ERR only a primary with slots, or its replica, can be replaced")
 
 
-def _driver(node: Member) -> ClusterDriver:
-    """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
-    if not node.is_up:
-        raise RuntimeError(f"the server on {node.host}:{node.port} is not running")
-    assert node.server.cluster is not None
-    node.server.state.update_time()
-    return node.server.cluster
-
-
 def _linked_ids(node: Member) -> set[str]:
     """The ids of `node` and of the nodes to which it has a cluster bus link.
 
     In an election, `node` can send its vote only to these nodes.
     """
-    state = _driver(node).core.state
+    state = driver_of(node).core.state
     return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
 
 
 async def introduce(node: Member, others: Sequence[Member]) -> None:
     """Let a new node meet the others, and wait until it serves clients. Raises TimeoutError."""
-    driver = _driver(node)
+    driver = driver_of(node)
     # Accept writes at once. A primary refuses them for a while after a restart, since a replica may have
     # replaced it, but this node is new.
     driver.settings.writable_delay_ms = 0
     for other in others:
         driver.meet(other.host, other.port, other.port + BUS_PORT_OFFSET)
-    everyone = {_driver(each).my_id for each in (node, *others)}
+    everyone = {driver_of(each).my_id for each in (node, *others)}
     await until(
         lambda: all(everyone <= _linked_ids(each) for each in (node, *others)),
         _ACQUAINTED_S,
@@ -78,10 +69,10 @@ async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
     """
     attempts = max(1, round(limit_s / _FAIL_OVER_S))
     for left in reversed(range(attempts)):
-        _driver(replica).fail_over(force=force, takeover=False)
+        driver_of(replica).fail_over(force=force, takeover=False)
         try:
             await until(
-                lambda: replica.is_up and not _driver(replica).is_replica,
+                lambda: replica.is_up and not driver_of(replica).is_replica,
                 limit_s / attempts,
                 "the replica is a primary",
             )
@@ -110,7 +101,7 @@ async def replace_in_cluster(
     Returns the new node and the number of client connections that had to be closed. Raises CommandError,
     RuntimeError if one of the two nodes ends, and TimeoutError. After an error, neither node is removed.
     """
-    myself = _driver(old).core.state.myself
+    myself = driver_of(old).core.state.myself
     if not myself.slot_owner.slot_count:
         raise _NO_SLOTS
     notifier = begin_replacement(old.server.state)
@@ -121,7 +112,7 @@ async def replace_in_cluster(
         if myself.is_primary:
             await _hand_over(old, new, schedule.pause_ms)
         await _forget(myself.node_id, [new, *others])
-        state = _driver(old).server_state
+        state = driver_of(old).server_state
         closed = await _result_of(old.server, lambda done: drain(state, schedule.grace_s, done))
     finally:
         notifier.is_replacing = False
@@ -130,22 +121,22 @@ async def replace_in_cluster(
 
 
 async def _copy_data(node: Member, primary_id: str) -> None:
-    _driver(node).replicate(primary_id)
-    _driver(node).announce()
-    await until(lambda: is_in_sync(_driver(node)), _STEP_S, "the new node has the data")
-    _driver(node).announce()
+    driver_of(node).replicate(primary_id)
+    driver_of(node).announce()
+    await until(lambda: is_in_sync(driver_of(node)), _STEP_S, "the new node has the data")
+    driver_of(node).announce()
 
 
 async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
     """Announce that all slots of `old` move, pause its writes, and fail over to its replica `new`."""
-    server, driver = old.server, _driver(old)
+    server, driver = old.server, driver_of(old)
     assert driver.maintenance is not None
     slots = driver.core.state.myself.slot_bits()
     server.work(driver.maintenance.begin_move, (slots,))
     try:
         await _result_of(server, lambda done: pause_writes(server.state, pause_ms, lambda: done(0)))
         await promote(new, force=False, limit_s=_STEP_S)
-        await until(lambda: _driver(old).is_replica, _STEP_S, "the old node is a replica")
+        await until(lambda: driver_of(old).is_replica, _STEP_S, "the old node is a replica")
     finally:
         server.work(driver.maintenance.end_move, (slots,))
 
@@ -154,7 +145,7 @@ async def _forget(node_id: str, nodes: Sequence[Member]) -> None:
     """Wait until no running node in `nodes` assigns slots to `node_id`, then make them all forget it."""
 
     def running() -> list[ClusterDriver]:
-        return [_driver(node) for node in nodes if node.is_up]
+        return [driver_of(node) for node in nodes if node.is_up]
 
     def is_unused() -> bool:
         views = [driver.core.state.lookup(node_id) for driver in running()]

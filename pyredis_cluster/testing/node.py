@@ -22,7 +22,7 @@ from pyredis_cluster.testing.clock import Clock
 from pyredis_cluster.testing.direct.loop import OpenLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.environment import url_of
-from pyredis_cluster.testing.events import Event, NodeObserver, Timeline
+from pyredis_cluster.testing.events import Event, Timeline, observe
 from pyredis_cluster.testing.faults import NodeFaults
 from pyredis_cluster.testing.local_client import LocalClient
 from pyredis_cluster.testing.movable_loop import MovableClock, MovableLoop
@@ -44,7 +44,7 @@ from pyredis_cluster.testing.snapshot import Data, put_back, take
 if TYPE_CHECKING:
     from redis.asyncio import Redis
 
-    from pyredis_cluster.execution.interfaces.server_group import ServerGroup
+    from pyredis_cluster.execution.interfaces.server_group import Control, ServerGroup
     from pyredis_cluster.server.tls.certificates import Certificates
     from pyredis_cluster.system import Clock as ServerClock
     from pyredis_cluster.system import Disk, Programs
@@ -88,6 +88,8 @@ class Surroundings:
         """The certificates for TLS on all connections; None if the connections do not use TLS."""
         self.server_group: ServerGroup | None = None
         """The group of servers that the command FAULT can kill, pause, start or partition."""
+        self.control: Control | None = None
+        """What FAULT RESET, WAIT, MIGRATE and EVENTS use."""
         self.clients = OpenClients()
         self.command_replies: dict[object, dict[str, Any]] = {}
         """The reply to COMMAND, as each kind of cluster client has parsed it."""
@@ -253,11 +255,10 @@ class Node:
         server.shows_logo = config.flag("always-show-logo")
         for warning in config.warnings:
             server.log.warning(warning)
-        server.state.observer = NodeObserver(
-            surroundings.timeline, self.address, lambda: server.cluster.core if server.cluster else None
-        )
+        observe(server, surroundings.timeline, self.address)
         if server.state.faults is not None:
             server.state.faults.server_group = surroundings.server_group
+            server.state.faults.control = surroundings.control
         servers = surroundings.servers
         servers[:] = [server for server in servers if not server.stopped.is_set()]
         servers.append(server)

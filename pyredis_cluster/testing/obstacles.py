@@ -1,37 +1,109 @@
-"""The reasons why a cluster is not ready."""
+"""The reasons why a cluster, or a primary with its replicas and sentinels, is not ready."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.protocol.slots import SLOT_COUNT
-from pyredis_cluster.server.groups.readiness import is_in_sync
-from pyredis_cluster.testing.cluster_node import ClusterNode, view_of
+from pyredis_cluster.sentinel.instance import DOWN, FailoverState
+from pyredis_cluster.server.groups.readiness import driver_of, is_in_sync
+from pyredis_cluster.testing.cluster_node import view_of
+from pyredis_cluster.testing.node import until
+
+if TYPE_CHECKING:
+    from pyredis_cluster.sentinel.instance import Master
+    from pyredis_cluster.server.groups.server_group import Member
 
 View = dict[str, tuple[str, bytes | bytearray]]
 """For the id of each node, the id of its primary and its slots."""
 
 
-def obstacles(nodes: Sequence[ClusterNode]) -> Iterator[str]:
+def obstacles(nodes: Sequence[Member]) -> Iterator[str]:
     """Yield each reason why a cluster is not ready, such as unserved slots or replicas out of sync.
 
     `nodes` are its running nodes. Nodes that are down do not count, even if the others still wait for them.
     """
-    served = sum(node.core.state.myself.slot_count for node in nodes)
+    drivers = [driver_of(node) for node in nodes]
+    served = sum(driver.core.state.myself.slot_count for driver in drivers)
     if served != SLOT_COUNT:
         yield f"{served} of {SLOT_COUNT} slots are served by the nodes that run"
     if len({view_of(node) for node in nodes}) > 1:
         yield "the nodes do not agree on roles and slots"
+    for node, driver in zip(nodes, drivers, strict=True):
+        if not driver.core.ok:
+            yield f"{node.host}:{node.port} takes the cluster for failed"
+        if not is_in_sync(driver):
+            yield f"{node.host}:{node.port} is not in sync with its primary"
+        if driver.is_replica and driver.core.state.manual_failover is not None:
+            yield f"{node.host}:{node.port} is in a manual failover"
+
+
+def group_obstacles(nodes: Sequence[Member]) -> Iterator[str]:
+    """Yield each reason why a primary with its replicas and sentinels is not ready.
+
+    `nodes` are those that run. Sentinels must have finished all failovers, and reach all of these nodes.
+    """
+    servers = [node for node in nodes if not node.server.config.is_sentinel]
+    primaries = [node for node in servers if node.server.replication_roles.primary is None]
+    if len(primaries) != 1:
+        yield f"{len(primaries)} of the servers that run are primaries"
+        return
+    replicas = [node for node in servers if node is not primaries[0]]
+    for node in replicas:
+        if not follows(node, primaries[0]):
+            yield f"{node.host}:{node.port} is not in sync with the primary"
+    ports, other_count = [each.port for each in replicas], len(nodes) - len(servers) - 1
     for node in nodes:
-        if not node.core.ok:
-            yield f"{node.address} takes the cluster for failed"
-        if not is_in_sync(node.cluster):
-            yield f"{node.address} is not in sync with its primary"
+        sentinel = node.server.sentinel
+        if sentinel is not None and not any(
+            _knows(master, primaries[0].port, ports, other_count)
+            for master in sentinel.core.state.masters.values()
+        ):
+            yield f"the sentinel {node.host}:{node.port} does not know the present roles, or reach all nodes"
 
 
-def is_unchanged(node: ClusterNode, view: View) -> bool:
+def obstacles_of_any(nodes: Iterable[Member]) -> Iterator[str]:
+    """`obstacles` or `group_obstacles`, as these nodes need. Those that are down or paused do not count."""
+    awake = [node for node in nodes if node.is_up and not node.server.freezer.is_paused]
+    if any(node.server.loading.is_active or not _has_begun(node) for node in awake):
+        return iter(["a node is starting"])
+    return obstacles(awake) if any(node.server.cluster for node in awake) else group_obstacles(awake)
+
+
+def _has_begun(node: Member) -> bool:
+    return node.server.cluster is not None or not node.server.config.flag("cluster-enabled")
+
+
+async def until_ready(nodes: Callable[[], Iterable[Member]], limit_s: float) -> None:
+    """Wait until `obstacles_of_any` finds nothing. Raises TimeoutError, which names the obstacles."""
+    try:
+        await until(lambda: not any(obstacles_of_any(nodes())), limit_s, "the nodes are ready")
+    except TimeoutError as error:
+        raise TimeoutError("; ".join([str(error), *obstacles_of_any(nodes())])) from None
+
+
+def follows(node: Member, primary: Member) -> bool:
+    """Whether a running server is a replica in sync with `primary`."""
+    roles = node.server.replication_roles
+    return roles.is_link_up and roles.primary == (primary.host, primary.port)
+
+
+def are_caught_up(nodes: Sequence[Member]) -> bool:
+    """Whether each replica among these running nodes has applied all that its primary has written."""
+    offsets = {node.port: node.server.state.replication.offset for node in nodes}
+    roles = [node.server.replication_roles for node in nodes]
+    return all(each.processed_offset == offsets.get(each.primary[1]) for each in roles if each.primary)
+
+
+def first_view(node: Member) -> View:
+    """The present view of a cluster node, for later calls of `is_unchanged`."""
+    return {each[0]: each[1:] for each in view_of(node)}
+
+
+def is_unchanged(node: Member, view: View) -> bool:
     """Whether a running node is ready, migrates no slot, and sees exactly these nodes, roles and slots."""
-    cluster, migrations = node.cluster, node.server.slot_migrations
+    cluster, migrations = driver_of(node), node.server.slot_migrations
     state = cluster.core.state
     seen = {
         node_id: (known.primary.node_id if known.primary is not None else "", known.slots)
@@ -39,3 +111,23 @@ def is_unchanged(node: ClusterNode, view: View) -> bool:
     }
     is_migrating = state.migrating_to or state.importing_from or (migrations and not migrations.is_unused)
     return seen == view and cluster.core.ok and is_in_sync(cluster) and not is_migrating
+
+
+def _knows(master: Master, primary_port: int, replica_ports: list[int], sentinel_count: int) -> bool:
+    """Whether a sentinel has finished all failovers and reaches the primary, replicas and other sentinels."""
+    replicas = {
+        replica.address.port
+        for replica in master.replicas.values()
+        if replica.info_ms and replica.master_link_up and not replica.flags & DOWN
+    }
+    sentinels = [
+        each for each in master.sentinels.values() if not each.link.is_disconnected and not each.flags & DOWN
+    ]
+    return (
+        master.address.port == primary_port
+        and master.failover_state == FailoverState.NONE
+        and master.info_ms != 0
+        and not master.flags & DOWN
+        and replicas.issuperset(replica_ports)
+        and len(sentinels) >= sentinel_count
+    )

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
-from pyredis_cluster.sentinel.instance import DOWN, FailoverState
 from pyredis_cluster.server.groups.server_group import cut
 from pyredis_cluster.testing.blocking_sentinels import BlockingSentinelGroup
 from pyredis_cluster.testing.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.node import Node, Surroundings, until
+from pyredis_cluster.testing.obstacles import are_caught_up, follows, group_obstacles
 from pyredis_cluster.testing.settings import (
     DirectiveValue,
     directive_text,
@@ -179,7 +179,7 @@ class SentinelGroup(Hosted[Node]):
         # connection to its primary checks it again only much later.
         primary, *replicas = self.servers
         await until(
-            lambda: all(_follows(each, primary) for each in replicas), _READY_S, "the replicas are in sync"
+            lambda: all(follows(each, primary) for each in replicas), _READY_S, "the replicas are in sync"
         )
         for sentinel in self.sentinels:
             await sentinel.start()
@@ -347,22 +347,13 @@ class SentinelGroup(Hosted[Node]):
             hurry(False)
 
     def _is_ready(self) -> bool:
-        servers, sentinels = self._awake(self.servers), self._awake(self.sentinels)
-        primaries = [server for server in servers if not server.is_replica]
-        if len(primaries) != 1 or not sentinels or not all(_follows(each, primaries[0]) for each in servers):
-            return False
-        others = [server.port for server in servers if server is not primaries[0]]
-        return all(
-            _knows(self._master(sentinel), primaries[0].port, others, len(sentinels) - 1)
-            for sentinel in sentinels
-        )
+        return bool(self._awake(self.sentinels)) and not any(group_obstacles(self._awake(self.nodes)))
 
     def _master(self, sentinel: SentinelNode) -> Master:
         return sentinel.view.masters[self.master_name.encode()]
 
     def _are_caught_up(self) -> bool:
-        offset = self.primary.server.state.replication.offset
-        return all(replica.server.replication_roles.processed_offset == offset for replica in self.replicas)
+        return are_caught_up([self.primary, *self.replicas])
 
     @staticmethod
     def _awake(nodes: Iterable[Any]) -> list[Any]:
@@ -371,29 +362,3 @@ class SentinelGroup(Hosted[Node]):
 
 def _host_of(directives: Mapping[str, DirectiveValue]) -> str:
     return client_host(directive_text(directives["bind"]).split())
-
-
-def _follows(server: Node, primary: Node) -> bool:
-    """Whether a running server is `primary`, or a replica in sync with it."""
-    roles = server.server.replication_roles
-    return server is primary or (roles.is_link_up and roles.primary == (primary.host, primary.port))
-
-
-def _knows(master: Master, primary_port: int, replica_ports: list[int], sentinel_count: int) -> bool:
-    """Whether a sentinel has finished all failovers and reaches the primary, replicas and other sentinels."""
-    replicas = {
-        replica.address.port
-        for replica in master.replicas.values()
-        if replica.info_ms and replica.master_link_up and not replica.flags & DOWN
-    }
-    sentinels = [
-        each for each in master.sentinels.values() if not each.link.is_disconnected and not each.flags & DOWN
-    ]
-    return (
-        master.address.port == primary_port
-        and master.failover_state == FailoverState.NONE
-        and master.info_ms != 0
-        and not master.flags & DOWN
-        and replicas.issuperset(replica_ports)
-        and len(sentinels) >= sentinel_count
-    )

@@ -37,6 +37,16 @@ async def test_error_so_often(client: Peer) -> None:
     assert await client.call("FAULT", "LIST") == b"*0\r\n"
 
 
+async def test_error_after_so_many_requests(server: Node, client: Peer) -> None:
+    await client.call("FAULT", "REPLY", "ERROR", "BUSY later", "COMMAND", "incr", "AFTER", "2", "TIMES", "1")
+    await client.call("PING")
+    assert b"after\r\n:2\r\n" in await client.call("FAULT", "LIST")
+    replies = [await client.call("INCR", "n") for _ in range(4)]
+    assert replies == [b":1\r\n", b":2\r\n", b"-BUSY later\r\n", b":3\r\n"]
+    server.faults.error("BUSY later", after=1)
+    assert [await client.call("PING") for _ in range(2)] == [b"+PONG\r\n", b"-BUSY later\r\n"]
+
+
 async def test_some_commands_only(client: Peer) -> None:
     await client.call("FAULT", "REPLY", "ERROR", "BUSY later", "COMMAND", "get", "COMMAND", "CONFIG|SET")
     assert await client.call("SET", "key", "value") == b"+OK\r\n"
@@ -155,6 +165,7 @@ async def test_list_and_heal(server: Node) -> None:
         ("CUT KEY", "syntax error"),
         ("CUT COLOR red", "syntax error"),
         ("CUT TIMES 0", "TIMES takes"),
+        ("CUT AFTER -1", "AFTER takes"),
         ("CUT PROBABILITY 1.5", "PROBABILITY takes"),
         ("CUT PROBABILITY nan", "PROBABILITY takes"),
         ("CUT SLOT 5 16384", "out of range slot"),

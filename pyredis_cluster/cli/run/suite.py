@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import os
+from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from pyredis_cluster.cli.run.command import Command, end_as
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import Wanted
-from pyredis_cluster.cli.up.report import endpoints_of
+from pyredis_cluster.cli.up.report import complain, endpoints_of
+from pyredis_cluster.testing.events import Event
+
+_EVENTS_SHOWN = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,8 +26,15 @@ class Suite:
 
 
 async def run_once(suite: Suite) -> int:
-    """Run the command. Returns its exit code."""
-    return await suite.command.run(suite.environment)
+    """Run the command, and print the story of the nodes if it fails. Returns its exit code."""
+    # The timeline is emptied at each reset, but the test that failed may have been an earlier one.
+    events: deque[Event] = deque(maxlen=_EVENTS_SHOWN)
+    suite.nodes.fleet.timeline.listeners.append(events.append)
+    exit_code = await suite.command.run(suite.environment)
+    if exit_code and events and not suite.command.interrupted_by:
+        which = "The last events" if len(events) == _EVENTS_SHOWN else "The events"
+        complain("\n".join([f"\n{which} on the nodes:", *map(str, events)]))
+    return exit_code
 
 
 def run_suite(

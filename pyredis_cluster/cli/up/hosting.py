@@ -30,6 +30,7 @@ from pyredis_cluster.cli.up.options import (
 from pyredis_cluster.cli.up.report import NodeReport, complain, notes_of
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.testing.events import Timeline
 
 MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
 Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
@@ -37,6 +38,9 @@ Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
 
 class Fleet(Protocol):
     """The nodes of one `pyredis-cluster up`: all in this process, or each in a process of its own."""
+
+    timeline: Timeline
+    """The events of the nodes since they became ready."""
 
     async def start(self) -> None:
         """Start all nodes and wait until they are ready. Raises StartError and UpError."""

@@ -6,16 +6,15 @@ import asyncio
 import contextlib
 import functools
 import os
-import sys
-from collections import deque
+import shutil
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.garbage_collection import ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
-from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.redis_server import limit_clients
 from pyredis_cluster.cli.up.data import UpServer
+from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
 from pyredis_cluster.cli.up.member import LocalNode
 from pyredis_cluster.cli.up.obstacles import Obstacle, obstacle_of, unless_hindered
 from pyredis_cluster.cli.up.options import READY_S, NodePlan, UpOptions, node_config
@@ -27,118 +26,29 @@ from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.groups.local_cluster import LocalCluster
 from pyredis_cluster.server.groups.readiness import is_ready
 from pyredis_cluster.server.groups.server_group import LocalServerGroup
-from pyredis_cluster.server.log import WARNING, Log, SystemLogger, write_nowhere
+from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.net.network import Network
-from pyredis_cluster.server.process import Syslog
 from pyredis_cluster.server.system_clock import SystemClock
+from pyredis_cluster.testing.events import Timeline
 
 if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.resetting import FirstState
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.execution.interfaces.server_group import Control
     from pyredis_cluster.execution.maintenance.replacement import Schedule
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
     from pyredis_cluster.testing.clock import Clock
+    from pyredis_cluster.testing.movable_loop import MovableLoop
 
 _POLL_S = 0.005
-_MOST_WARNINGS = 5
 _LAST_CLUSTER_PORT = 55535
 _FIXED_PORTS = CommandError(
     "ERR a node cannot be replaced with --dir, which remembers the ports of the nodes"
 )
-
-
-class Lines:
-    """The log lines of nodes without a log file: held back while the nodes start, then printed to stderr."""
-
-    def __init__(self) -> None:
-        self._kept: list[bytes] | None = []
-
-    def write(self, data: bytes) -> None:
-        """Print these log lines, or keep them until `release` is called."""
-        if self._kept is not None:
-            self._kept.append(data)
-        else:
-            # The terminal or the reader of the pipe may be gone.
-            with contextlib.suppress(OSError, ValueError):
-                sys.stderr.buffer.write(printable(data.decode("utf-8", "surrogateescape")).encode())
-                sys.stderr.buffer.flush()
-
-    def release(self) -> None:
-        """Print the log lines kept while the nodes started. From now on, print each line at once."""
-        kept, self._kept = self._kept, None
-        for data in kept or ():
-            self.write(data)
-
-    @property
-    def kept_count(self) -> int:
-        """The number of log lines that wait for `release` to print them."""
-        return len(self._kept or ())
-
-    def keep_only(self, count: int) -> None:
-        """Of the log lines that wait for `release`, keep the first `count`, and never print the others."""
-        if self._kept is not None:
-            del self._kept[count:]
-
-    def text(self) -> str:
-        """The log lines that wait for `release` to print them, as one text."""
-        return b"".join(self._kept or ()).decode(errors="replace").rstrip()
-
-
-class RecentWarnings:
-    """The last warnings in a node's log, for messages about that node.
-
-    Passes every message on to the system log, if there is one.
-    """
-
-    def __init__(self, system_logger: SystemLogger | None = None) -> None:
-        self._system_logger = system_logger
-        self._recent: deque[str] = deque(maxlen=_MOST_WARNINGS)
-
-    def write(self, level: int, message: str) -> None:
-        """Keep the message if it is a warning, and pass every message on to the system log."""
-        if level >= WARNING and message.strip():
-            self._recent.append(message.strip())
-        if self._system_logger is not None:
-            self._system_logger.write(level, message)
-
-    @property
-    def recent(self) -> list[str]:
-        """The different warnings since the last call of `take`, the oldest first."""
-        return list(dict.fromkeys(self._recent))
-
-    def take(self) -> list[str]:
-        """The warnings since the last call, the oldest first."""
-        taken = list(self._recent)
-        self._recent.clear()
-        return taken
-
-
-def start_log(config: Config, node: NodePlan, lines: Lines, clock: ServerClock | None = None) -> NodeLog:
-    """Open the log of one node. Raises UpError if syslog is enabled but not available."""
-    # All nodes have the same process id, so each log line starts with the port of its node.
-    mark = b"%d " % node.port
-    log = Log(clock or SystemClock(), lambda data: lines.write(mark + data))
-    if node.log_file:
-        log.to_file(node.log_file)
-    log.set_level(config.text("loglevel"))
-    system_logger = None
-    if config.flag("syslog-enabled"):
-        try:
-            system_logger = Syslog(config.text("syslog-ident"), config.text("syslog-facility"))
-        except ImportError:
-            raise UpError("--syslog-enabled: this platform has no system logger.") from None
-    warnings = RecentWarnings(system_logger)
-    log.system_logger = warnings
-    for warning in config.warnings:
-        log.warning(warning)
-    return NodeLog(log, warnings)
-
-
-class NodeLog(NamedTuple):
-    """The log of one node, and its last warnings."""
-
-    log: Log
-    warnings: RecentWarnings
+_KEPT_DATA = CommandError(
+    "ERR nodes with --dir are not reset, because that would delete the data that it keeps"
+)
 
 
 class LocalFleet:
@@ -149,10 +59,11 @@ class LocalFleet:
     ) -> None:
         """Create the nodes, but do not start them yet. Raises UpError."""
         self._options = options
+        self._plans = plans
         self._network = Network(loop)
         self._lines = Lines()
         self._warnings: dict[int, RecentWarnings] = {}
-        self._logs: list[Log] = []
+        self._logs: dict[int, Log] = {}
         self._is_stopped = False
         self._goes_on = False
         self._ports = options.shape.ports
@@ -162,8 +73,13 @@ class LocalFleet:
         self._collections = ShortCollections(loop, self._servers)
         self._clock: ServerClock = SystemClock()
         self._may_fail = node_config(options, plans[0]).text("enable-fault-command") != "no"
+        self._movable: MovableLoop | None = None
+        self._first: FirstState | None = None
         time = self._make_movable(loop) if self._may_fail else None
         self._server_group = LocalServerGroup(lambda: self._nodes, time, self._replace)
+        self.timeline = Timeline(self._network.loop.time)
+        """The events of the nodes since they became ready."""
+        self._control = self._make_control() if self._may_fail else None
         self._directory = os.path.dirname(plans[0].home)
         self._nodes = [self._new_node(node) for node in plans]
         self._servers += [node.server for node in self._nodes]
@@ -176,10 +92,20 @@ class LocalFleet:
         from pyredis_cluster.testing.clock import Clock
         from pyredis_cluster.testing.movable_loop import MovableClock, MovableLoop
 
-        movable = MovableLoop(loop)
+        movable = self._movable = MovableLoop(loop)
         self._network.loop = movable.for_servers
         self._clock = MovableClock(movable)
         return Clock(movable, self._clock, self._servers)
+
+    def _make_control(self) -> Control:
+        from pyredis_cluster.testing.control import LocalControl
+
+        return LocalControl(lambda: self._nodes, self.reset, self.timeline, self._server_group.work)
+
+    @property
+    def servers(self) -> Sequence[UpServer]:
+        """The server of each node, also of those that are down. A node gets a new one at each start."""
+        return self._servers
 
     def _new_node(self, node: NodePlan) -> LocalNode:
         return LocalNode(self._options.host, node.port, functools.partial(self._make, node), self._restarted)
@@ -189,7 +115,7 @@ class LocalFleet:
         log, self._warnings[node.port] = start_log(config, node, self._lines, self._clock)
         # All nodes share the limit of open files of this process, so only the first node logs the limit.
         limit_clients(config, Log(SystemClock(), write_nowhere) if self._logs else log)
-        self._logs.append(log)
+        self._logs[node.port] = log
         network = self._network
         server = UpServer(
             config, network.loop, network=network, log=log, clock=self._clock, may_fail=self._may_fail
@@ -199,6 +125,7 @@ class LocalFleet:
         server.shows_logo = config.flag("always-show-logo")
         if server.state.faults is not None:
             server.state.faults.server_group = self._server_group
+            server.state.faults.control = self._control
         return server
 
     def _restarted(self, ended: UpServer, started: UpServer) -> None:
@@ -236,6 +163,7 @@ class LocalFleet:
             os.makedirs(home, exist_ok=True)
             node = self._new_node(NodePlan(port, home, "", tls=self._options.tls))
             await node.server.start()
+        node.report_to(self.timeline)
         self._nodes.append(node)
         self._servers.append(node.server)
         self._cluster.servers.append(node.server)
@@ -244,6 +172,56 @@ class LocalFleet:
 
     async def start(self) -> None:
         """Start all nodes and wait until they are ready. Raises UpError."""
+        await self._begin()
+        if self._may_fail and self._options.directory is None:
+            from pyredis_cluster.cli.up.resetting import FirstState
+
+            self._first = FirstState(self._nodes)
+
+    async def reset(self) -> None:
+        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+
+        Clients stay connected if roles and slots have not changed and time was not moved. Otherwise all nodes
+        are started again. Needs nodes that allow FAULT. Raises CommandError.
+        """
+        if self._options.directory is not None:
+            raise _KEPT_DATA
+        if self._first is None or self._movable is None:
+            raise CommandError("ERR these nodes have not started yet, or do not allow faults")
+        self._server_group.heal()
+        if self.timeline.events:
+            self.timeline.note("all nodes", "are reset")
+        try:
+            if not self._movable.was_moved and self._first.is_as_at_first(self._nodes):
+                await self._first.clear()
+            else:
+                await self._begin_again(self._first, self._movable)
+        except (UpError, OSError) as error:
+            raise CommandError(f"ERR the nodes cannot be reset: {' '.join(str(error).split())}") from None
+        self.timeline.begin()
+
+    async def _begin_again(self, first: FirstState, movable: MovableLoop) -> None:
+        """Kill all nodes, delete their files, and start the original ones. Raises UpError and OSError."""
+        for node in self._nodes:
+            node.report_to(None)
+            node.restart.cancel()
+            node.kill()
+        for port in {node.port for node in (*self._nodes, *first.nodes)}:
+            shutil.rmtree(os.path.join(self._directory, str(port)))
+        for plan in self._plans:
+            os.makedirs(plan.home, exist_ok=True)
+        movable.set_back()
+        if not self._options.shape.is_cluster:
+            found_group(self._options, self._plans)
+        self._lines.hold()
+        self._nodes = first.nodes.copy()
+        for node in self._nodes:
+            node.renew()
+        self._servers[:] = [node.server for node in self._nodes]
+        self._cluster = LocalCluster(self._servers, nodes_conf=first.nodes_conf)
+        await self._begin()
+
+    async def _begin(self) -> None:
         try:
             async with asyncio.timeout(READY_S + len(self._servers)):
                 starting = self._start_cluster() if self._options.shape.is_cluster else self._start_group()
@@ -256,6 +234,9 @@ class LocalFleet:
             names = ", ".join([f"{self._options.host}:{server.config.client_port}" for server in waiting])
             raise UpError(f"These nodes did not become ready in time: {names}.") from None
         self._lines.release()
+        self.timeline.begin()
+        for node in self._nodes:
+            node.report_to(self.timeline)
 
     def _obstacles(self) -> dict[int, Obstacle]:
         # The nodes start one after the other, so while one loads its data, others cannot be reached yet.
@@ -299,12 +280,14 @@ class LocalFleet:
     def stop(self, signal_name: str = "", *, force: bool = False) -> None:
         """Save the data and end all nodes. Nodes that cannot save keep running, unless `force` is set."""
         self._is_stopped = True
+        self._server_group.work.cancel()
         for node in self._nodes:
+            node.report_to(None)
             node.restart.cancel()
         keeps = self._options.directory is not None
         if not keeps:
             # Print no log lines about the shutdown on the terminal, since the user has just asked for it.
-            for log in self._logs:
+            for log in self._logs.values():
                 log.set_level("nothing")
         for warnings in self._warnings.values():
             warnings.take()
@@ -331,11 +314,16 @@ class LocalFleet:
     async def wait_until_stopped(self) -> int:
         """Wait until the last node has ended. Returns the exit code."""
         await self._cluster.wait_until_stopped()
-        while restarts := [node.restart.waiting for node in self._nodes if node.restart.waiting]:
-            await asyncio.wait(restarts)
+        while starts := self._possible_starts():
+            await asyncio.wait(starts)
             await self._cluster.wait_until_stopped()
         self._network.close()
         return int(not self._is_stopped and any(server.stopping.exit_code for server in self._servers))
+
+    def _possible_starts(self) -> list[asyncio.Task[Any]]:
+        """The tasks that may start a node again: those of DEBUG RESTART and of FAULT."""
+        restarts = [node.restart.waiting for node in self._nodes if node.restart.waiting]
+        return [*restarts, *self._server_group.work.tasks]
 
     def reports(self) -> list[NodeReport]:
         """The present role and slots of each node."""

@@ -1,12 +1,13 @@
 """One node of `pyredis-cluster up --processes`: the process that `processes.py` starts.
 
 Lines of its standard input are, in this order: its options as JSON; START; GO, once all nodes are ready; and
-`STOP SIGNAL` to save its data and end, which may come at any time and several times. The end of the input
-ends the node in any case.
+`STOP SIGNAL` to save its data and end, which may come at any time and several times. `STORY LINES` answers
+WANTS_STORY, with a JSON list. The end of the input ends the node in any case.
 
 Lines of its standard output are JSON, `[event, details]`: LOADED (the program is imported), STARTED, READY,
 FAILED, HINDERED whenever the obstacle to being ready changes, and UNSAVED if the node keeps running after
-STOP because its data cannot be saved.
+STOP because its data cannot be saved. After GO come HAPPENED for each event of the node, and WANTS_STORY for
+FAULT EVENTS.
 """
 
 from __future__ import annotations
@@ -22,8 +23,10 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_process, run_loop
+from pyredis_cluster.cli.up.apart import ControlOfProcess
 from pyredis_cluster.cli.up.data import UpServer
-from pyredis_cluster.cli.up.local import Lines, RecentWarnings, shutdown_options, start_failure, start_log
+from pyredis_cluster.cli.up.local import shutdown_options, start_failure
+from pyredis_cluster.cli.up.logs import Lines, start_log
 from pyredis_cluster.cli.up.member import LocalNode
 from pyredis_cluster.cli.up.obstacles import Obstacle, obstacle_of
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
@@ -32,6 +35,7 @@ from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.groups.readiness import hasten, is_ready, serve_at_once
+from pyredis_cluster.testing.events import Timeline
 
 START: Final = "start"
 GO: Final = "go"
@@ -42,6 +46,9 @@ READY: Final = "ready"
 HINDERED: Final = "hindered"
 FAILED: Final = "failed"
 UNSAVED: Final = "unsaved"
+HAPPENED: Final = "happened"
+WANTS_STORY: Final = "wants story"
+STORY: Final = "story"
 
 _POLL_S = 0.01
 _HASTEN_S = 0.1
@@ -67,13 +74,14 @@ def from_json(line: str) -> tuple[UpOptions, NodePlan]:
 class _Input:
     """Puts the lines of standard input into a queue, and an empty line when the input ends.
 
-    For a STOP line it calls `stop` instead.
+    For a STOP line it calls `stop` instead, and for a STORY line `story`.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self.lines: asyncio.Queue[str] = asyncio.Queue()
         self.stop: Callable[[str], object] = lambda signal_name: self.lines.put_nowait("")
+        self.story: Callable[[list[str]], object] = lambda lines: None
         # Not every event loop can watch standard input, so a thread reads it. It uses os.read because
         # `sys.stdin` has a lock, for which the interpreter would wait at exit.
         threading.Thread(target=self._read, daemon=True).start()
@@ -98,9 +106,11 @@ class _Input:
             self._loop.call_soon_threadsafe(self._take, line)
 
     def _take(self, line: str) -> None:
-        word, _, signal_name = line.partition(" ")
+        word, _, argument = line.partition(" ")
         if word == STOP:
-            self.stop(signal_name)
+            self.stop(argument)
+        elif word == STORY:
+            self.story(json.loads(argument))
         else:
             self.lines.put_nowait(line)
 
@@ -123,9 +133,9 @@ async def _run(loop: asyncio.AbstractEventLoop) -> int:
     except UpError as error:
         _tell(FAILED, str(error))
         return 1
-    told.stop = node.stop
+    told.stop, told.story = node.stop, node.control.take_story
     _tell(LOADED)
-    life = loop.create_task(_serve(node.server, told.lines, node.options, node.output, node.warnings))
+    life = loop.create_task(_serve(node, told.lines))
     ended = loop.create_task(node.wait_until_ended())
     await asyncio.wait((life, ended), return_when=asyncio.FIRST_COMPLETED)
     ended.cancel()
@@ -147,6 +157,7 @@ class _Node:
         self.output = Lines()
         self._loop = loop
         self._plan = plan
+        self.control = ControlOfProcess(lambda: _tell(WANTS_STORY))
         self._member = LocalNode(options.host, plan.port, self._make, lambda ended, started: None)
 
     @property
@@ -162,7 +173,15 @@ class _Node:
         server.shows_logo = config.flag("always-show-logo")
         handle_signals(self._loop, log, self.stop)
         own_process(self._loop, server)
+        if server.state.faults is not None:
+            server.state.faults.control = self.control
         return server
+
+    def report_events(self) -> None:
+        """From now on, tell the process that started this one the events of the node."""
+        timeline = Timeline(self._loop.time)
+        timeline.listeners.append(lambda event: _tell(HAPPENED, [event.what, event.is_error]))
+        self._member.report_to(timeline)
 
     def stop(self, signal_name: str = "") -> bool:
         """Save the data and end the server. Returns False if it goes on, because it cannot save."""
@@ -185,14 +204,9 @@ class _Node:
             await self.server.stopped.wait()
 
 
-async def _serve(
-    server: UpServer,
-    lines: asyncio.Queue[str],
-    options: UpOptions,
-    output: Lines,
-    warnings: RecentWarnings,
-) -> int:
+async def _serve(node: _Node, lines: asyncio.Queue[str]) -> int:
     """Start the node and report its progress. Returns 1 if the start failed, or 0 at the end of the input."""
+    server, options, output, warnings = node.server, node.options, node.output, node.warnings
     line = await lines.get()
     if not line:
         return 0
@@ -224,6 +238,7 @@ async def _serve(
         # prints shows these servers.
         output.keep_only(0)
     output.release()
+    node.report_events()
     while await lines.get():
         pass
     return 0

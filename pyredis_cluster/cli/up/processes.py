@@ -18,13 +18,16 @@ from pyredis_cluster.cli.up.launch import Launched
 from pyredis_cluster.cli.up.node import (
     FAILED,
     GO,
+    HAPPENED,
     HINDERED,
     LOADED,
     READY,
     START,
     STARTED,
     STOP,
+    STORY,
     UNSAVED,
+    WANTS_STORY,
     to_json,
 )
 from pyredis_cluster.cli.up.obstacles import Obstacle, unless_hindered
@@ -32,6 +35,7 @@ from pyredis_cluster.cli.up.options import READY_S, NodePlan, UpOptions, node_co
 from pyredis_cluster.cli.up.report import PRIMARY, NodeReport, cannot_save, complain, report_from
 from pyredis_cluster.cli.up.sentinels import found_group
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.testing.events import Timeline
 
 _PATIENCE_S = 5.0
 """Seconds to wait for nodes to exit before killing them. With `--dir`, there is no such limit."""
@@ -41,6 +45,7 @@ class NodeProcess:
     """The process of one node; a thread reads its reports.
 
     `unsaved` is called with log lines if the node keeps running after STOP because it cannot save its data.
+    The events of the node are added to `timeline`, with its `address`.
     """
 
     def __init__(
@@ -49,7 +54,11 @@ class NodeProcess:
         node: NodePlan,
         launched: Launched,
         unsaved: Callable[[NodeProcess, list[str]], None],
+        timeline: Timeline | None = None,
+        address: str = "",
     ) -> None:
+        self._timeline = timeline or Timeline(loop.time)
+        self._address = address
         self._unsaved = unsaved
         self.node = node
         self.pid = launched.pid
@@ -108,6 +117,14 @@ class NodeProcess:
             self.obstacle = Obstacle(*details)
         elif event == UNSAVED:
             self._unsaved(self, details)
+        elif event == HAPPENED:
+            what, is_error = details
+            if is_error:
+                self._timeline.note_error(self._address, what, what)
+            else:
+                self._timeline.note(self._address, what)
+        elif event == WANTS_STORY:
+            self.tell(f"{STORY} {json.dumps([str(each) for each in self._timeline.events])}")
         elif not self._told[event].done():
             self._told[event].set_result(details)
 
@@ -146,8 +163,10 @@ class ProcessFleet:
         self._is_data_lost = False
         self._ending: asyncio.Future[None] | None = None
         self._reports: list[NodeReport] = []
+        self.timeline = Timeline(loop.time)
+        """The events of the nodes since they became ready."""
         self._processes = [
-            NodeProcess(loop, node, process, self._cannot_save)
+            NodeProcess(loop, node, process, self._cannot_save, self.timeline, f"{options.host}:{node.port}")
             for node, process in zip(plans, launched, strict=True)
         ]
         self._watches = [loop.create_task(self._watch(process)) for process in self._processes]
@@ -168,6 +187,7 @@ class ProcessFleet:
                 f"{self._options.host}:{each.node.port}" for each in self._processes if not each.is_ready
             ]
             raise UpError(f"These nodes did not become ready in time: {', '.join(waiting)}.") from None
+        self.timeline.begin()
         for process in self._processes:
             process.tell(GO)
         self._reports = [report_from(await each.told(READY)) for each in self._processes]
@@ -216,6 +236,7 @@ class ProcessFleet:
     def stop(self, signal_name: str = "", *, force: bool = False) -> None:
         """Save the data and end all nodes. Nodes that cannot save keep running, unless `force` is set."""
         self._is_stopped = True
+        self.timeline.listeners.clear()
         self._signal_name = signal_name
         self._ending = asyncio.ensure_future(self._end_all(force=force))
 

@@ -13,6 +13,7 @@ from pyredis_cluster.cli.signals import handle_ending_signals
 from pyredis_cluster.cli.up.hosting import Fleet, Nodes, with_nodes
 from pyredis_cluster.cli.up.options import UpOptions, Wanted
 from pyredis_cluster.cli.up.report import complain, json_line, table
+from pyredis_cluster.testing.events import Event
 
 
 def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Collection[str] = ()) -> int:
@@ -37,7 +38,14 @@ async def _run(nodes: Nodes, *, as_json: bool) -> int:
         # The program that reads the output may have ended. The nodes keep running.
         with contextlib.suppress(BrokenPipeError):
             print(text, flush=True)
+        fleet.timeline.listeners.append(_tell)
     return await fleet.wait_until_stopped()
+
+
+def _tell(event: Event) -> None:
+    """Print an event of the nodes. Error replies are left out: their clients show them."""
+    if not event.is_error:
+        complain(str(event))
 
 
 class _SignalHandler:

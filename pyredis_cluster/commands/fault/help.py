@@ -18,6 +18,8 @@ REPLY <action> [<option> <value>]...
       Requests of that command, and of others that are named so.
     * KEY <pattern>, SLOT <first> <last>
       Requests with such a key.
+    * AFTER <count>
+      Let so many of these requests pass first.
     * TIMES <count>, PROBABILITY <probability>
       How often at most, and how probably each time.
 TOPOLOGY <option> [<option>]...
@@ -31,6 +33,8 @@ TOPOLOGY <option> [<option>]...
       There is no such node.
     * NOHOSTS
       All hosts are empty.
+    * AFTER <count>
+      Let so many of these requests pass first.
     * TIMES <count>, PROBABILITY <probability>
       How often at most, and how probably each time.
 WIRE <option> <value> [<option> <value>]...
@@ -78,4 +82,13 @@ PARTITION <port> [<port> ...] [ONEWAY]
 CLOCK ADVANCE <milliseconds>
     Have time go by for all nodes of this process; reply when what happens
     within it has happened.
+RESET
+    Return all nodes to the state after the start. This connection stays open.
+WAIT [<milliseconds>]
+    Reply when the running nodes agree, serve all slots, and are in sync.
+MIGRATE (KEY <key>|SLOT <first> <last>) [TO <port>] [HALF]
+    Move slots to that primary, or to the next one. With HALF, stop when half of
+    their keys have moved.
+EVENTS
+    Return the latest events of all nodes, such as failures and votes.
 """

@@ -45,7 +45,7 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
     kills the node it is connected to. Raises an error if there is no such node, or if it is in the wrong
     state. REPLACE replies with the `port` of the new node and the number of `closed` connections.
     """
-    port = integer_between(argv[2], 1, _LAST_PORT, _BAD_PORT)
+    port = parse_port(argv[2])
     action, arguments = argv[3].upper(), argv[4:]
     if action == b"REPLACE":
         return _replace(call, argv, port, _schedule(arguments))
@@ -64,10 +64,15 @@ def fault_node(call: Call, argv: list[bytes]) -> Reply:
             raise _CANNOT_WAIT
         if action == b"RESTART":
             server_group.kill(port)
-        return _wait(call, argv, lambda done: server_group.start(port, done))
+        return reply_later(call, argv, lambda done: server_group.start(port, done))
     else:
         raise SYNTAX_ERROR
     return OK
+
+
+def parse_port(word: bytes) -> int:
+    """Read the port that names a node. Raises CommandError."""
+    return integer_between(word, 1, _LAST_PORT, _BAD_PORT)
 
 
 def _schedule(options: list[bytes]) -> Schedule:
@@ -97,10 +102,10 @@ def _replace(call: Call, argv: list[bytes], port: int, schedule: Schedule) -> Re
         else:
             _server_group(call).replace(port, schedule, done)
 
-    return _wait(call, argv, begin)
+    return reply_later(call, argv, begin)
 
 
-def _wait(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], object]], None]) -> Reply:
+def reply_later(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], object]], None]) -> Reply:
     """Start an operation by calling `begin`, and block the client until the operation has a result.
 
     `begin` gets a function, which the operation calls with the reply for the client.
@@ -150,7 +155,7 @@ def fault_partition(call: Call, argv: list[bytes]) -> Reply:
         ports, one_way = ports[:-1], True
     if not ports:
         raise SYNTAX_ERROR
-    numbers = [integer_between(word, 1, _LAST_PORT, _BAD_PORT) for word in ports]
+    numbers = [parse_port(word) for word in ports]
     _server_group(call).partition(numbers, one_way=one_way)
     return OK
 
@@ -175,7 +180,7 @@ def fault_clock(call: Call, argv: list[bytes]) -> Reply:
     server_group = _server_group(call)
     if call.session.deny_blocking:
         raise _CANNOT_WAIT_FOR_TIME
-    return _wait(call, argv, lambda done: server_group.advance(duration_ms, done))
+    return reply_later(call, argv, lambda done: server_group.advance(duration_ms, done))
 
 
 def _server_group(call: Call) -> ServerGroup:

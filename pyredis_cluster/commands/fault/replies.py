@@ -36,6 +36,7 @@ SINCE = "6.2.0"
 _MOST = 2**31
 _BAD_SLOT = CommandError("ERR Invalid or out of range slot")
 _BAD_TIMES = CommandError("ERR TIMES takes a number from 1")
+_BAD_AFTER = CommandError("ERR AFTER takes a number from 0")
 _BAD_PROBABILITY = CommandError("ERR PROBABILITY takes a number above 0, at most 1")
 _BAD_AMOUNT = CommandError("ERR an amount is a number above 0")
 _BAD_ADDRESS = CommandError("ERR an address is <host>:<port>")
@@ -61,13 +62,13 @@ fault.container("FAULT", since=SINCE, summary="A container for commands that cau
     since=SINCE,
     syntax=(
         "action=<ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE> [COMMAND name ...]"
-        " [KEY pattern] [SLOT start-slot end-slot] [TIMES count] [PROBABILITY probability]"
+        " [KEY pattern] [SLOT start-slot end-slot] [AFTER count] [TIMES count] [PROBABILITY probability]"
     ),
     summary="Gives wrong, incomplete or no replies to some requests.",
 )
 def fault_reply(call: Call, argv: list[bytes]) -> Reply:
     """FAULT REPLY <ERROR message | MOVED address | ASK address | CUT | SILENCE | CLOSE> [COMMAND name]...
-    [KEY pattern] [SLOT start end] [TIMES count] [PROBABILITY probability]
+    [KEY pattern] [SLOT start end] [AFTER count] [TIMES count] [PROBABILITY probability]
 
     Makes this server answer matching requests with the given fault. Replies with the id of the fault, for
     FAULT HEAL. Raises an error, and does nothing, if an argument is invalid.
@@ -169,6 +170,8 @@ def _take_option(made: ReplyFault, option: bytes, words: Iterator[bytes]) -> Non
 def _take_frequency(made: RequestFault, option: bytes, value: bytes) -> None:
     if option == b"TIMES":
         made.times = integer_between(value, 1, _MOST, _BAD_TIMES)
+    elif option == b"AFTER":
+        made.after = integer_between(value, 0, _MOST, _BAD_AFTER)
     elif option == b"PROBABILITY":
         made.probability = _probability(value)
     else:
@@ -196,14 +199,14 @@ def _next(words: Iterator[bytes]) -> bytes:
     flags=FLAGS,
     since=SINCE,
     syntax=(
-        "[STALE] [SLOTS start-slot end-slot address ...] [WITHOUT address ...] [NOHOSTS] [TIMES count]"
-        " [PROBABILITY probability]"
+        "[STALE] [SLOTS start-slot end-slot address ...] [WITHOUT address ...] [NOHOSTS] [AFTER count]"
+        " [TIMES count] [PROBABILITY probability]"
     ),
     summary="Shows clients an outdated or wrong view of the cluster.",
 )
 def fault_topology(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT TOPOLOGY [STALE] [SLOTS start end address]... [WITHOUT address]... [NOHOSTS] [TIMES count]
-    [PROBABILITY probability]
+    """FAULT TOPOLOGY [STALE] [SLOTS start end address]... [WITHOUT address]... [NOHOSTS] [AFTER count]
+    [TIMES count] [PROBABILITY probability]
 
     Makes this node describe the cluster wrongly to clients; `FalseTopology` explains the options. Replies
     with the id of the fault, for FAULT HEAL. Raises an error, and does nothing, if an argument is invalid, if

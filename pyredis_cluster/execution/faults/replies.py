@@ -20,7 +20,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.cluster import Cluster
-    from pyredis_cluster.execution.interfaces.server_group import ServerGroup
+    from pyredis_cluster.execution.interfaces.server_group import Control, ServerGroup
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 
@@ -73,8 +73,9 @@ class ReplyFault(Fault):
 
     `argument` is the message of ERROR, or the address of MOVED and ASK. `commands` are lower-case names
     (`get`, `config`, `config|set`), empty for all. If `key` or `slots` is given, the fault only applies to
-    requests with a key that matches the glob pattern `key` and is in one of the slots. The fault ends after
-    it has occurred `times` times. Delayed replies (BLPOP) are not changed.
+    requests with a key that matches the glob pattern `key` and is in one of the slots. The fault lets
+    `after` more of these requests pass first, and ends after it has occurred `times` times. Delayed replies
+    (BLPOP) are not changed.
     """
 
     action: Action
@@ -84,6 +85,7 @@ class ReplyFault(Fault):
     slots: range = ALL_SLOTS
     times: int | None = None
     probability: float = 1.0
+    after: int = 0
     hits: int = field(default=0, init=False)
 
     def begin(self) -> None:
@@ -144,6 +146,7 @@ class TopologyFault(Fault):
     topology: FalseTopology
     times: int | None = None
     probability: float = 1.0
+    after: int = 0
     hits: int = field(default=0, init=False)
     _memory: object = field(default=None, init=False)
 
@@ -182,7 +185,8 @@ RequestFault = ReplyFault | TopologyFault
 def _frequency(fault: RequestFault) -> dict[bytes, bytes | int | float]:
     """The fields of FAULT LIST that say how often a fault occurs."""
     left = {} if fault.times is None else {b"times-left": fault.times - fault.hits}
-    return {**left, b"probability": fault.probability, b"hits": fault.hits}
+    after = {b"after": fault.after} if fault.after else {}
+    return {**after, **left, b"probability": fault.probability, b"hits": fault.hits}
 
 
 def _in_words(fault: Fault) -> str:
@@ -208,6 +212,8 @@ class Faults:
         self._silenced: list[Session] = []
         self.server_group: ServerGroup | None = None
         """The other servers of the same process, if there are any."""
+        self.control: Control | None = None
+        """Resets all servers, waits for them, and so on; None for a server that was started by itself."""
 
     def begin(self, fault: Fault) -> int:
         """Start a fault. Returns its number."""
@@ -281,6 +287,9 @@ class Faults:
             return None
         for number, fault in self.active.items():
             if not isinstance(fault, RequestFault) or not fault.concerns(name, keys):
+                continue
+            if fault.after:
+                fault.after -= 1
                 continue
             if fault.probability < 1 and self._server.random.random() >= fault.probability:
                 continue

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.clients.client import Client
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 
@@ -49,6 +50,32 @@ class ServerGroup(Protocol):
 
     def heal(self) -> int:
         """End all faults and pauses of all servers. Returns the number of faults."""
+
+
+class Control(Protocol):
+    """What a test suite does with all its servers together. `done` gets the reply for the client.
+
+    The methods raise CommandError if these servers cannot do it.
+    """
+
+    def reset(self, asking: Client, done: Callable[[Reply], object]) -> None:
+        """Return to the state after the start.
+
+        If the server of `asking` is started again, its connection moves to the new server, and gets the reply
+        there instead of by `done`.
+        """
+
+    def wait(self, limit_ms: int, done: Callable[[Reply], object]) -> None:
+        """Wait until the running servers agree on their roles, serve all slots, and are in sync."""
+
+    def migrate(self, slots: range, port: int, done: Callable[[Reply], object], *, half: bool) -> None:
+        """Move slots to the primary on `port`, or to the next primary if that is 0.
+
+        With `half`, stop when half of the keys of each slot have moved.
+        """
+
+    def events(self, done: Callable[[Reply], object]) -> None:
+        """Return the latest events of all servers, one line for each."""
 
 
 def replacement_reply(port: int, closed: int) -> dict[bytes, int]:

@@ -30,7 +30,7 @@ from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import ProtocolError
 from pyredis_cluster.protocol.request import Request, RequestParser
 from pyredis_cluster.server.clients.limits import PROTECTED
-from pyredis_cluster.server.net.network import abort_now, send
+from pyredis_cluster.server.net.network import abort_now, send, set_reading
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.connection import Receiver
@@ -365,6 +365,28 @@ class ClientConnection(asyncio.Protocol):
         if not self._is_reading:
             transport.resume_reading()
         return _Wire(transport)
+
+    def leave_server(self) -> None:
+        """End the session, as the server is about to end, but keep the connection open for `join_server`."""
+        session, transport = self.session, self._transport
+        assert session is not None
+        self.flush()
+        self.session = None
+        session.leave()
+        self._server.clients.disconnected(self, session)
+        self._is_reading = False
+        set_reading(transport, False)
+
+    def join_server(self, server: Server) -> None:
+        """After `leave_server`, become a new client of `server`. Call `resume` to read requests again."""
+        self._server, self._state = server, server.state
+        if self._transport is not None and not self._transport.is_closing():
+            self.connection_made(self._transport)
+
+    @property
+    def transport(self) -> asyncio.Transport | None:
+        """The transport of this connection; None after its end."""
+        return self._transport
 
     def pause_writing(self) -> None:
         """Called by asyncio when the send buffer is full."""

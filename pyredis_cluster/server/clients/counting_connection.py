@@ -19,15 +19,15 @@ class _CountingTransport:
     """Wraps a transport, and adds the size of each write to the session's count of sent bytes."""
 
     def __init__(self, transport: asyncio.Transport, session: Session) -> None:
-        self._transport = transport
+        self.counted = transport
         self._session = session
 
     def write(self, data: bytes) -> None:
         self._session.net_output_bytes += len(data)
-        self._transport.write(data)
+        self.counted.write(data)
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._transport, name)
+        return getattr(self.counted, name)
 
 
 class CountingConnection(ClientConnection):
@@ -42,6 +42,11 @@ class CountingConnection(ClientConnection):
         self._transport = cast(
             asyncio.Transport, _CountingTransport(cast(asyncio.Transport, transport), session)
         )
+
+    def leave_server(self) -> None:
+        """End the session, and stop counting for it."""
+        super().leave_server()
+        self._transport = cast(_CountingTransport, self._transport).counted
 
     def data_received(self, data: bytes) -> None:
         """Called by asyncio with received data. With TLS, the first call means the handshake is complete."""

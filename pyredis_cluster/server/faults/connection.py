@@ -152,6 +152,11 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._out.set(outward, is_blocked=any(trouble.blocks_out for trouble in troubles))
         self._update_reading()
 
+    def change_owner(self, lost: Callable[[FaultyConnection], None]) -> None:
+        """Have the present owner forget this connection. From now on, its end is reported to `lost`."""
+        self._lost(self)
+        self._lost = lost
+
     def _drops(self) -> bool:
         """For each active fault, close the connection with the probability `drop_probability`.
 
@@ -292,6 +297,8 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
             self._real.abort()
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
+        if name == "faulty_connection":
+            return self
         return self._real.get_extra_info(name, default) if self._real is not None else default
 
     def get_protocol(self) -> asyncio.BaseProtocol:

@@ -119,6 +119,12 @@ class FaultyNetwork(Network):
 
         return make
 
+    def adopt(self, connection: FaultyConnection) -> None:
+        """Take over an accepted connection from the network of another server."""
+        connection.change_owner(self._forget)
+        connection.update(self.troubles_of(None))
+        self._connections[connection] = None
+
     def _forget(self, connection: FaultyConnection) -> None:
         self._connections.pop(connection, None)
 

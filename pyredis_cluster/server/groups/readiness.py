@@ -10,8 +10,19 @@ from pyredis_cluster.sentinel.instance import DOWN
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode as OtherNode
     from pyredis_cluster.server.cluster.driver import ClusterDriver
+    from pyredis_cluster.server.groups.server_group import Member
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
     from pyredis_cluster.server.server import Server
+
+
+def driver_of(node: Member) -> ClusterDriver:
+    """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
+    if not node.is_up:
+        raise RuntimeError(f"the server on {node.host}:{node.port} is not running")
+    server = node.server
+    assert server.cluster is not None
+    server.state.update_time()
+    return server.cluster
 
 
 def is_in_sync(node: ClusterDriver) -> bool:

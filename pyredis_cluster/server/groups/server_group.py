@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import math
-from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Protocol
 
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.execution.interfaces.server_group import ServerGroup, replacement_reply
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.reply import OK, Reply
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.server.groups.work import Work
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 from pyredis_cluster.server.server import Server
 
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 _BETWEEN_SERVERS = frozenset((BUS, REPLICATION, SENTINEL))
-_NOT_STARTED = CommandError("ERR the node cannot be started: its log says why")
 _NO_TIME = CommandError("ERR the time of these nodes cannot be moved")
 _NO_REPLACEMENT = CommandError("ERR these nodes cannot be replaced")
 _MAY_NOT_FAIL = CommandError("ERR not all of these nodes may have faults")
@@ -80,7 +78,7 @@ class LocalServerGroup(ServerGroup):
         self._replace = replace
         self._members = members
         self._time = time
-        self._work: set[asyncio.Task[None]] = set()
+        self.work = Work()
 
     def _member(self, port: int, *, is_up: bool) -> Member:
         for member in self._members():
@@ -94,12 +92,7 @@ class LocalServerGroup(ServerGroup):
         self._member(port, is_up=True).kill()
 
     def start(self, port: int, done: Callable[[Reply], object]) -> None:
-        self._do(_start(self._member(port, is_up=False), done))
-
-    def _do(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.ensure_future(work)
-        self._work.add(task)
-        task.add_done_callback(self._work.discard)
+        self.work.begin(self._member(port, is_up=False).start(), done)
 
     def pause(self, port: int, duration_ms: float) -> None:
         self._member(port, is_up=True).pause(duration_ms / 1000)
@@ -110,7 +103,7 @@ class LocalServerGroup(ServerGroup):
     def replace(self, port: int, schedule: Schedule, done: Callable[[Reply], object]) -> None:
         if self._replace is None:
             raise _NO_REPLACEMENT
-        self._do(_report(self._replace(self._member(port, is_up=True), schedule), done))
+        self.work.begin(_report(self._replace(self._member(port, is_up=True), schedule)), done)
 
     def partition(self, ports: Collection[int], *, one_way: bool) -> None:
         some = [self._member(port, is_up=True) for port in ports]
@@ -120,7 +113,7 @@ class LocalServerGroup(ServerGroup):
     def advance(self, duration_ms: float, done: Callable[[Reply], object]) -> None:
         if self._time is None:
             raise _NO_TIME
-        self._do(_advance(self._time, duration_ms / 1000, done))
+        self.work.begin(self._time.advance(duration_ms / 1000), done)
 
     def heal(self) -> int:
         count = 0
@@ -132,35 +125,9 @@ class LocalServerGroup(ServerGroup):
         return count
 
 
-async def _start(member: Member, done: Callable[[Reply], object]) -> None:
-    try:
-        await member.start()
-    except StartError:
-        done(_NOT_STARTED)
-    else:
-        done(OK)
-
-
-async def _report(replacement: Awaitable[tuple[Member, int]], done: Callable[[Reply], object]) -> None:
-    try:
-        successor, closed = await replacement
-    except CommandError as error:
-        done(error)
-    except StartError:
-        done(_NOT_STARTED)
-    except (RuntimeError, OSError) as error:
-        done(CommandError(f"ERR {error}"))
-    else:
-        done(replacement_reply(successor.port, closed))
-
-
-async def _advance(time: Advancing, seconds: float, done: Callable[[Reply], object]) -> None:
-    try:
-        await time.advance(seconds)
-    except RuntimeError as error:
-        done(CommandError(f"ERR {error}"))
-    else:
-        done(OK)
+async def _report(replacement: Awaitable[tuple[Member, int]]) -> Reply:
+    successor, closed = await replacement
+    return replacement_reply(successor.port, closed)
 
 
 def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:

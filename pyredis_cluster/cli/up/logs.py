@@ -1,0 +1,131 @@
+"""The logs of the nodes of `up` and `run`: in files, or on the terminal."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import sys
+from collections import deque
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from pyredis_cluster.cli.printable import printable
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.server.log import WARNING, Log, SystemLogger
+from pyredis_cluster.server.process import Syslog
+from pyredis_cluster.server.system_clock import SystemClock
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.options import NodePlan
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.system import Clock as ServerClock
+
+_MOST_WARNINGS = 5
+_OF_ANY_FAILOVER: Final = re.compile(
+    rb" # (?:[+-][a-z-]+ |Cluster state changed|Failover auth denied|Manual failover requested"
+    rb"|Error condition on socket for SYNC|Timeout connecting to the MASTER|Error reply to PING from master"
+    rb"|Failed to read response from the server|Master did not re)"
+)
+"""Matches the warnings that every failover causes. The story of the nodes tells these events better."""
+
+
+class Lines:
+    """The log lines of nodes without a log file: held back while the nodes start, then printed to stderr."""
+
+    def __init__(self) -> None:
+        self._kept: list[bytes] | None = []
+
+    def write(self, data: bytes) -> None:
+        """Print these log lines, or keep them until `release` is called."""
+        if self._kept is not None:
+            self._kept.append(data)
+        else:
+            # The terminal or the reader of the pipe may be gone.
+            with contextlib.suppress(OSError, ValueError):
+                sys.stderr.buffer.write(printable(data.decode("utf-8", "surrogateescape")).encode())
+                sys.stderr.buffer.flush()
+
+    def hold(self) -> None:
+        """Keep further log lines until `release` is called, as the nodes start again."""
+        self._kept = []
+
+    def release(self) -> None:
+        """Print the log lines kept while the nodes started. From now on, print each line at once."""
+        kept, self._kept = self._kept, None
+        for data in kept or ():
+            self.write(data)
+
+    @property
+    def kept_count(self) -> int:
+        """The number of log lines that wait for `release` to print them."""
+        return len(self._kept or ())
+
+    def keep_only(self, count: int) -> None:
+        """Of the log lines that wait for `release`, keep the first `count`, and never print the others."""
+        if self._kept is not None:
+            del self._kept[count:]
+
+    def text(self) -> str:
+        """The log lines that wait for `release` to print them, as one text."""
+        return b"".join(self._kept or ()).decode(errors="replace").rstrip()
+
+
+class RecentWarnings:
+    """The last warnings in a node's log, for messages about that node.
+
+    Passes every message on to the system log, if there is one.
+    """
+
+    def __init__(self, system_logger: SystemLogger | None = None) -> None:
+        self._system_logger = system_logger
+        self._recent: deque[str] = deque(maxlen=_MOST_WARNINGS)
+
+    def write(self, level: int, message: str) -> None:
+        """Keep the message if it is a warning, and pass every message on to the system log."""
+        if level >= WARNING and message.strip():
+            self._recent.append(message.strip())
+        if self._system_logger is not None:
+            self._system_logger.write(level, message)
+
+    @property
+    def recent(self) -> list[str]:
+        """The different warnings since the last call of `take`, the oldest first."""
+        return list(dict.fromkeys(self._recent))
+
+    def take(self) -> list[str]:
+        """The warnings since the last call, the oldest first."""
+        taken = list(self._recent)
+        self._recent.clear()
+        return taken
+
+
+def start_log(config: Config, node: NodePlan, lines: Lines, clock: ServerClock | None = None) -> NodeLog:
+    """Open the log of one node. Raises UpError if syslog is enabled but not available."""
+    # All nodes have the same process id, so each log line starts with the port of its node.
+    mark = b"%d " % node.port
+
+    def write(line: bytes) -> None:
+        if config.text("loglevel") != "warning" or not _OF_ANY_FAILOVER.search(line):
+            lines.write(mark + line)
+
+    log = Log(clock or SystemClock(), write)
+    if node.log_file:
+        log.to_file(node.log_file)
+    log.set_level(config.text("loglevel"))
+    system_logger = None
+    if config.flag("syslog-enabled"):
+        try:
+            system_logger = Syslog(config.text("syslog-ident"), config.text("syslog-facility"))
+        except ImportError:
+            raise UpError("--syslog-enabled: this platform has no system logger.") from None
+    warnings = RecentWarnings(system_logger)
+    log.system_logger = warnings
+    for warning in config.warnings:
+        log.warning(warning)
+    return NodeLog(log, warnings)
+
+
+class NodeLog(NamedTuple):
+    """The log of one node, and its last warnings."""
+
+    log: Log
+    warnings: RecentWarnings

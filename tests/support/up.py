@@ -1,0 +1,23 @@
+"""Runs `pyredis-cluster up` on free ports for a test."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+from tests.support.program import LIMIT_S, Running, started, wait_until
+from tests.support.servers import our_program
+
+
+@contextlib.contextmanager
+def up_with_faults(directory: Path, *options: str) -> Iterator[tuple[Running, list[int]]]:
+    """Run `up` with FAULT allowed. Yields the process and the ports of its nodes, the sentinels last."""
+    words = ("up", "--port", "auto", "--json", "--enable-fault-command", "yes", *options)
+    with started(our_program(), *words, directory=directory) as process:
+        wait_until(lambda: "}\n" in process.text() or process.process.poll() is not None, 4 * LIMIT_S)
+        assert process.process.poll() is None, process.text()
+        told = json.loads(process.text().partition("\n")[0])
+        yield process, [node["port"] for node in told["nodes"] + told.get("sentinels", [])]
+        assert "Traceback" not in process.text(), process.text()
