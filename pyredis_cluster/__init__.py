@@ -8,16 +8,18 @@ from pyredis_cluster.version import __version__
 
 if TYPE_CHECKING:
     from pyredis_cluster.testing.cluster import Cluster as Cluster
+    from pyredis_cluster.testing.cluster_check.block import ClusterCheck as ClusterCheck
     from pyredis_cluster.testing.sentinel_group import SentinelGroup as SentinelGroup
     from pyredis_cluster.testing.server import Server as Server
     from pyredis_cluster.testing.virtual_time import virtual_time as virtual_time
 
-__all__ = ["Cluster", "SentinelGroup", "Server", "__version__", "virtual_time"]
+__all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", "virtual_time"]
 
 sys.meta_path.append(MovedModules())
 
 _FOR_TESTS = {
     "Cluster": "cluster",
+    "ClusterCheck": "cluster_check.block",
     "SentinelGroup": "sentinel_group",
     "Server": "server",
     "virtual_time": "virtual_time",

@@ -356,6 +356,8 @@ def _redirect(session: Session, entry: Entry, argv: list[bytes]) -> CommandError
     if server.cluster is None or (entry.key_mode == KEYLESS and entry.command.name != "exec"):
         return None
     redirected = redirection(session, entry, argv)
+    if redirected is CROSS_SLOT and server.observer is not None:
+        server.observer.slots_crossed(routed_keys(session, entry, argv))
     return redirected and _count_redirection(session, entry, redirected)
 
 
@@ -450,19 +452,20 @@ def redirection(session: Session, entry: Entry, argv: list[bytes]) -> CommandErr
     server = session.server
     if entry.key_mode == ONE_KEY:
         return _redirection_in_slot(session, entry, argv, key_slot(argv[1]), argv[1:2])
-    if entry.command.name == "exec":
-        if session.transaction is None:
-            return None
-        requests = session.transaction.requests
-    else:
-        requests = [(entry, argv)]
-    keys = [words[position] for each, words in requests for position in key_positions(each, words)]
+    keys = routed_keys(session, entry, argv)
     if not keys:
         return None
     if len(slots := slots_of(keys)) > 1:
         cluster = server.cluster
         return cluster.refusal_of_crossing(key_slot(keys[0])) if cluster is not None else CROSS_SLOT
     return _redirection_in_slot(session, entry, argv, slots.pop(), keys)
+
+
+def routed_keys(session: Session, entry: Entry, argv: list[bytes]) -> list[bytes]:
+    """The keys by which a cluster routes a request. For EXEC, these are the keys of all queued requests."""
+    is_exec = entry.command.name == "exec"
+    requests = session.transaction.requests if is_exec and session.transaction else [(entry, argv)]
+    return [words[position] for each, words in requests for position in key_positions(each, words)]
 
 
 def _redirection_in_slot(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.events import (
@@ -17,7 +18,7 @@ from pyredis_cluster.execution.acl.log import AclLog
 from pyredis_cluster.execution.acl.texts import denial_texts_of
 from pyredis_cluster.execution.acl.users import Users
 from pyredis_cluster.execution.clients.buffer_cron import BufferCron
-from pyredis_cluster.execution.clients.gate_bits import GATE_METERED
+from pyredis_cluster.execution.clients.gate_bits import GATE_INTERCEPTED, GATE_METERED
 from pyredis_cluster.execution.clients.watches import Watches
 from pyredis_cluster.execution.configuration import follow_configuration
 from pyredis_cluster.execution.debug_settings import DebugSettings
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.cluster import Cluster
     from pyredis_cluster.execution.interfaces.connection import Connection
     from pyredis_cluster.execution.interfaces.host import Host
+    from pyredis_cluster.execution.interfaces.interceptor import Interceptor, Proceed
     from pyredis_cluster.execution.interfaces.observer import Observer
     from pyredis_cluster.execution.interfaces.replicas import Replicas
     from pyredis_cluster.execution.interfaces.replication_roles import ReplicationRoles
@@ -219,6 +221,9 @@ class ServerState:
         """Called for each error while commands from a primary or an AOF run, since these must not fail."""
         self.observer: Observer | None = None
         """Gets the events of this server, in tests."""
+        self.interceptors: tuple[Interceptor, ...] = ()
+        self.intercepted: Proceed = Session.execute_with_faults
+        """Passes a request through all `interceptors`, the last one first, and then runs it."""
         self.function_libraries: list[bytes] = []
         """The code of all function libraries, as snapshots and the AOF contain it."""
         self._resumed: list[Session] = []
@@ -336,6 +341,13 @@ class ServerState:
         others = tuple(each for each in self.meters if each != meter)
         self.meters = (*others, meter) if on else others
         self.set_gate(GATE_METERED, bool(self.meters))
+
+    def set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
+        """Show all requests from now on to `interceptors`, in place of the previous ones."""
+        self.interceptors, self.intercepted = interceptors, Session.execute_with_faults
+        for each in interceptors:
+            self.intercepted = partial(each.intercept, proceed=self.intercepted)
+        self.set_gate(GATE_INTERCEPTED, bool(interceptors))
 
     def start_tracking(self) -> Tracking:
         """The state of client-side caching. It is made when the first client needs it."""

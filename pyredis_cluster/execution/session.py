@@ -17,7 +17,9 @@ from pyredis_cluster.execution.clients.gate_bits import (
     GATE_BLOCKED,
     GATE_CLOSING,
     GATE_FAULTS,
+    GATE_HELD,
     GATE_HOLD,
+    GATE_INTERCEPTED,
     GATE_MEASURED,
 )
 from pyredis_cluster.execution.clients.line import client_line
@@ -187,8 +189,26 @@ class Session(Client):
     def execute_gated(self, argv: Request) -> None:
         """Run one request with all checks, and add its reply to `out`.
 
-        A fault that a test has set with the command FAULT can change or prevent this.
+        A fault that a test has set with the command FAULT can change or prevent this, and so can an
+        `Interceptor`.
         """
+        if self.gate & GATE_INTERCEPTED:
+            self.server.intercepted(self, argv)
+        else:
+            self.execute_with_faults(argv)
+
+    def hold(self, argv: Request) -> None:
+        """Let a request that has not run, and all later ones, wait until `release`."""
+        self.pending.appendleft(argv)
+        self.set_gate(GATE_HELD, True)
+
+    def release(self) -> None:
+        """End the effect of `hold`. The requests run with the next `flush_outboxes`."""
+        self.set_gate(GATE_HELD, False)
+        self.server.resume_later(self)
+
+    def execute_with_faults(self, argv: Request) -> None:
+        """Do what `execute_gated` does, but without interceptors."""
         if self.gate & GATE_FAULTS and self.server.faults is not None:
             self.server.faults.execute(self, argv)
         else:

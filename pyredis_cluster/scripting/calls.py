@@ -247,6 +247,8 @@ class ScriptSession(Session):
                 if refusal is not None:
                     return refusal
             run.has_written = True
+        for interceptor in server.interceptors:
+            interceptor.script_calls(run.caller, run.argv, entry, argv)
         if server.cluster is not None and not obeys:
             return self._cluster_refusal(run, entry, argv)
         return None

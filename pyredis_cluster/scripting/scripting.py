@@ -64,12 +64,7 @@ class Scripting(interface.Scripting):
 
         Source: scriptFlagsToCmdFlags of Redis 7.2.
         """
-        flags = command.flags
-        if command.name.startswith("fcall"):
-            function = self.functions.find(argv[1])
-            declared = function.flags if function is not None else None
-        else:
-            declared = self.scripts.flags_of(argv[1], is_sha="sha" in command.name)
+        flags, declared = command.flags, self.declared_flags(command, argv)
         if declared is None or ScriptFlag.COMPATIBLE in declared:
             return flags
         flags &= ~(STALE | DENYOOM | WRITE | MAY_REPLICATE)
@@ -80,6 +75,13 @@ class Scripting(interface.Scripting):
         if ScriptFlag.ALLOW_STALE in declared:
             flags |= STALE
         return flags
+
+    def declared_flags(self, command: Command, argv: list[bytes]) -> ScriptFlag | None:
+        """The flags of the script or function that a request runs; None if it is unknown or invalid."""
+        if not command.name.startswith("fcall"):
+            return self.scripts.flags_of(argv[1], is_sha="sha" in command.name)
+        function = self.functions.find(argv[1])
+        return function.flags if function is not None else None
 
     def figures(self) -> ScriptingFigures:
         scripts, functions = self.scripts, self.functions

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.testing.cluster_watch import ClusterWatch
+from pyredis_cluster.testing.request_texts import command_text, one_of_each_slot, with_slots
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -105,6 +106,7 @@ class NodeObserver:
         self._node = node
         self._core = core
         self._watch: ClusterWatch | None = None
+        self._crossing = ""
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Record an error reply to a client as an event.
@@ -114,9 +116,14 @@ class NodeObserver:
         """
         if _HANDSHAKE.search(str(error)):
             return
-        name = entry.command.name.replace("|", " ").upper() if entry is not None else "unknown command"
+        name = command_text(entry.command.name) if entry is not None else "unknown command"
         kind = f"{name} {error.code!r}"
-        self._timeline.note_error(self._node, kind, f"error to a client: {name}: {error}")
+        crossing, self._crossing = self._crossing, ""
+        self._timeline.note_error(self._node, kind, f"error to a client: {name}: {error}{crossing}")
+
+    def slots_crossed(self, keys: list[bytes]) -> None:
+        """Name the keys and their slots in the event for the CROSSSLOT error that follows."""
+        self._crossing = f": {with_slots(one_of_each_slot(keys))}"
 
     def told(self, what: str) -> None:
         """Add an event of this server; `what` is its text."""

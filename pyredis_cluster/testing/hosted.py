@@ -13,6 +13,7 @@ from pyredis_cluster.server.groups.server_group import LocalServerGroup
 from pyredis_cluster.testing.clock import Clock
 from pyredis_cluster.testing.control import LocalControl
 from pyredis_cluster.testing.events import Event
+from pyredis_cluster.testing.interception import EVERYWHERE
 from pyredis_cluster.testing.loop_thread import SHARED, running_loop
 from pyredis_cluster.testing.node import Node, Surroundings
 from pyredis_cluster.testing.ports import PortReservation
@@ -74,6 +75,7 @@ class Hosted(ABC, Generic[_NodeT]):
             self._surroundings.control = LocalControl(
                 lambda: self.nodes, self.reset, self._surroundings.timeline, group.work
             )
+            EVERYWHERE.groups.add(self)
             if self._tls:
                 self._surroundings.certificates = self._create_certificates()
             tries -= 1
@@ -161,6 +163,7 @@ class Hosted(ABC, Generic[_NodeT]):
         return self._reservations[-1].ports
 
     def _end(self) -> None:
+        EVERYWHERE.groups.discard(self)
         for node in self.nodes:
             node.stop(save=False)
         self.nodes = []

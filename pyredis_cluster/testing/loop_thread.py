@@ -57,6 +57,10 @@ class LoopThread:
     def _is_inherited(self) -> bool:
         return self._process_id != os.getpid()
 
+    def runs(self, loop: asyncio.AbstractEventLoop) -> bool:
+        """Whether `loop` is the event loop of this thread."""
+        return loop is self._loop and not self._is_inherited
+
     def hold(self) -> None:
         """Start the loop unless it runs already, and keep it running until `release` is called."""
         with self._lock:

@@ -24,6 +24,7 @@ from pyredis_cluster.testing.direct.network import DirectNetwork
 from pyredis_cluster.testing.environment import url_of
 from pyredis_cluster.testing.events import Event, Timeline, observe
 from pyredis_cluster.testing.faults import NodeFaults
+from pyredis_cluster.testing.interception import EVERYWHERE
 from pyredis_cluster.testing.local_client import LocalClient
 from pyredis_cluster.testing.movable_loop import MovableClock, MovableLoop
 from pyredis_cluster.testing.open_clients import OpenClients
@@ -60,7 +61,7 @@ class Surroundings:
     """What the servers of one test share: event loop, network, clock, random numbers and log."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, *, seed: int | None = None) -> None:
-        self.loop = loop
+        self.loop = self.real_loop = loop
         self.random = random.Random(seed)
         self.servers: list[RunningServer] = []
         """The servers that were started. Stopped servers may have been removed from the list."""
@@ -256,6 +257,7 @@ class Node:
         for warning in config.warnings:
             server.log.warning(warning)
         observe(server, surroundings.timeline, self.address)
+        server.state.set_interceptors(EVERYWHERE.interceptors)
         if server.state.faults is not None:
             server.state.faults.server_group = surroundings.server_group
             server.state.faults.control = surroundings.control

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.blocking_sentinels import BlockingSentinelGroup
     from pyredis_cluster.testing.pool import Pool
 
+pytest_plugins = ["pyredis_cluster.testing.tool_options"]
+
 _MARKERS = {
     "redis_server": "the arguments of pyredis_cluster.Server for the server of this test",
     "redis_cluster": "the arguments of pyredis_cluster.Cluster for the cluster of this test",

@@ -91,7 +91,7 @@ EXECUTION_CORE = {
     *("call", "configuration", "gate", "server_state", "session", "transaction"),
     *("acl.access", "clients.buffer_cron", "clients.line", "clients.memory", "faults.replies"),
     *("declarations.group", "declarations.help", "declarations.versions", "declarations.wrappers"),
-    *("interfaces.client_eviction", "interfaces.cluster", "interfaces.replicas"),
+    *("interfaces.client_eviction", "interfaces.cluster", "interfaces.interceptor", "interfaces.replicas"),
     *("interfaces.replication_roles", "interfaces.sentinel", "interfaces.slot_migrations"),
     *("maintenance.notifier", "maintenance.replacement", "valkey.session", "valkey.state"),
     *("memory.eviction", "memory.replication", "memory.report"),

@@ -22,6 +22,7 @@ from pyredis_cluster.protocol.errors import SYNTAX_ERROR, WRONG_TYPE, CommandErr
 from pyredis_cluster.protocol.numbers import float_or_none, integer, is_hex_or_padded
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.version import Version, has
 
 sort = Group("generic", Category.SET | Category.SORTEDSET | Category.LIST | Category.DANGEROUS)
 
@@ -30,6 +31,9 @@ _BY_WITHOUT_PERMISSION = CommandError("ERR BY option of SORT denied due to insuf
 _GET_WITHOUT_PERMISSION = CommandError("ERR GET option of SORT denied due to insufficient ACL permissions.")
 _LeavesSlot = Callable[[bytes, bytes], bool]
 """Takes a pattern and the key to sort. Returns whether the pattern may find keys in other slots."""
+_VALUE_COUNTS = {b"by": 1, b"get": 1, b"limit": 2, b"store": 1}
+"""How many words follow each option."""
+
 _BLANKS = b" \t\n\v\f\r"
 _STORED_NODE_FILL = -2
 """The node size limit for the list that SORT ... STORE creates.
@@ -295,6 +299,21 @@ def _names_other_slot(pattern: bytes, key: bytes) -> bool:
     return pattern != b"#" and leaves_slot(pattern, key)
 
 
-for _since, _check in (("valkey-8.0.0", leaves_slot), ("7.4.0,valkey-8.1.0", _names_other_slot)):
+_SLOT_RULES = (("valkey-8.0.0", leaves_slot), ("7.4.0,valkey-8.1.0", _names_other_slot))
+
+
+def patterns_refused_in_cluster(of: Version, argv: list[bytes]) -> list[bytes]:
+    """The BY and GET patterns of a SORT request that a cluster node of version `of` refuses."""
+    rule = next((rule for since, rule in reversed(_SLOT_RULES) if has(of, since)), None)
+    patterns = []
+    words = iter(argv[2:])
+    for word in map(bytes.lower, words):
+        values = list(islice(words, _VALUE_COUNTS.get(word, 0)))
+        if values and (word == b"get" or (word == b"by" and b"*" in values[0])):
+            patterns += values
+    return [pattern for pattern in patterns if rule is None or rule(pattern, argv[1])]
+
+
+for _since, _check in _SLOT_RULES:
     sort.since(_since, "SORT")(partial(run_sort, leaves_slot=_check, may_store=True))
     sort.since(_since, "SORT_RO")(partial(run_sort, leaves_slot=_check, may_store=False))

@@ -71,8 +71,14 @@ GATE_SIZED = 1 << 30
 """The size of each request and reply must be measured, for Valkey's COMMANDLOG."""
 GATE_IMPORT_SOURCE = 1 << 31
 """Valkey's CLIENT IMPORT-SOURCE: in import mode, no key counts as expired for this client."""
+GATE_INTERCEPTED = 1 << 32
+"""A tool of a test sees each request before it runs: see `Interceptor`."""
+GATE_HELD = 1 << 33
+"""An interceptor lets the requests of this client wait, as if they were still on their way."""
 
-GATE_HOLD = GATE_BLOCKED | GATE_FROZEN | GATE_CLOSING | GATE_POSTPONED | GATE_SILENCED | GATE_UNREAD
+GATE_HOLD = (
+    GATE_BLOCKED | GATE_FROZEN | GATE_CLOSING | GATE_POSTPONED | GATE_SILENCED | GATE_UNREAD | GATE_HELD
+)
 """While any of these bits is set, the session runs nothing, and its requests wait in `pending`."""
 
 

@@ -18,6 +18,9 @@ class Observer(Protocol):
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Called when a client gets an error. `entry` is None for an unknown command."""
 
+    def slots_crossed(self, keys: list[bytes]) -> None:
+        """Called with the keys of a request, just before `error_replied` with its CROSSSLOT error."""
+
     def told(self, what: str) -> None:
         """Called for any other event, which `what` describes in words."""
 

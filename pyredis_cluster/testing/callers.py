@@ -1,0 +1,124 @@
+"""Finds the line of the user's code that has sent a request, if the client runs in this process.
+
+While a server works on a request, its sender waits for the reply, in a thread or in a task of asyncio. So the
+sender is the stack in which a client library holds the other end of the connection.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import site
+import socket
+import sys
+import sysconfig
+from collections.abc import Iterator
+from functools import cache
+from types import FrameType
+from typing import Any, Final
+
+import pyredis_cluster
+
+Stack = list[FrameType]
+"""The frames of a thread or task, innermost first."""
+
+CLIENT_LIBRARIES: Final = frozenset({"redis", "valkey", "coredis", "aioredis", "glide", "glide_shared"})
+_HOLDERS: Final = ("_sock", "_writer", "_transport")
+"""The attributes in which the connection objects of client libraries keep their sockets."""
+
+
+def caller_of(address: str) -> str:
+    """The line that waits for a reply to the client at `address`, such as `shop.py:31`; empty if unknown."""
+    port = address.rpartition(":")[2]
+    threads = [_frames_from(frame) for frame in sys._current_frames().values()]
+    tasks = [_frames_of(task) for loop in _loops_in(threads) for task in asyncio.all_tasks(loop)]
+    clients = [(stack, _ports_in(stack)) for stack in threads + tasks if any(map(_is_of_client, stack))]
+    senders = [stack for stack, ports in clients if port in ports]
+    if not senders:
+        return ""
+    # A library may send in a task of its own, for which the user's task waits without holding a connection.
+    lines = _lines_of(senders) or _lines_of([stack for stack, ports in clients if not ports])
+    return lines.pop() if len(lines) == 1 else ""
+
+
+def _frames_from(frame: FrameType | None) -> Stack:
+    stack: Stack = []
+    # The frames outside an event loop only run that loop, and are not the callers of its tasks.
+    while frame is not None and not (stack and _self_of(stack[-1])):
+        stack.append(frame)
+        frame = frame.f_back
+    return stack
+
+
+def _frames_of(task: asyncio.Task[Any]) -> Stack:
+    stack: Stack = []
+    awaited: object = task.get_coro()
+    while (frame := getattr(awaited, "cr_frame", None)) is not None:
+        stack.append(frame)
+        awaited = getattr(awaited, "cr_await", None)
+    return stack[::-1]
+
+
+def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
+    found = [_self_of(frame) for stack in threads for frame in stack]
+    loops = [vars(each).get("_loop") if isinstance(each, asyncio.Runner) else each for each in found]
+    return {each for each in loops if isinstance(each, asyncio.AbstractEventLoop)}
+
+
+def _self_of(frame: FrameType) -> object:
+    """The object whose method runs in a frame of asyncio that runs a loop; None for any other frame."""
+    runs_loop = frame.f_code.co_name in ("run", "run_forever") and _package_of(frame) == "asyncio"
+    return frame.f_locals.get("self") if runs_loop else None
+
+
+def _package_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _is_of_client(frame: FrameType) -> bool:
+    return _package_of(frame) in CLIENT_LIBRARIES
+
+
+def _ports_in(stack: Stack) -> set[str]:
+    """The local ports of the connections that the client library uses in these frames."""
+    ports = set()
+    for holder in _holders_in(stack):
+        with contextlib.suppress(OSError, TypeError, IndexError):  # The connection is closed, or is not TCP.
+            is_socket = isinstance(holder, socket.socket)
+            ports.add(str((holder.getsockname() if is_socket else holder.get_extra_info("sockname"))[1]))
+    return ports
+
+
+def _holders_in(stack: Stack) -> Iterator[Any]:
+    for frame in filter(_is_of_client, stack):
+        owner = frame.f_locals.get("self")
+        for name in _HOLDERS:
+            # Leave out `__getattr__`, which in a client may stand for any command.
+            with contextlib.suppress(AttributeError):
+                holder = object.__getattribute__(owner, name)
+                if isinstance(holder, socket.socket) or hasattr(holder, "get_extra_info"):
+                    yield holder
+
+
+def _lines_of(stacks: list[Stack]) -> set[str]:
+    """For each stack that has one, the innermost line that belongs to no library."""
+    frames = [next((each for each in stack if _own_path(each.f_code.co_filename)), None) for stack in stacks]
+    return {f"{_shortened(frame.f_code.co_filename)}:{frame.f_lineno}" for frame in frames if frame}
+
+
+@cache
+def _library_folders() -> tuple[str, ...]:
+    paths = sysconfig.get_paths()
+    folders = [paths["stdlib"], paths["scripts"], *site.getsitepackages(), site.getusersitepackages()]
+    # On Windows, `getsitepackages` also names the folder of the environment, which may be the project's.
+    folders = [folder for folder in folders if folder != sys.prefix]
+    return tuple(os.path.join(folder, "") for folder in (*folders, *pyredis_cluster.__path__))
+
+
+def _own_path(path: str) -> bool:
+    return not path.startswith(("<", *_library_folders()))
+
+
+def _shortened(path: str) -> str:
+    return path.removeprefix(os.path.join(os.getcwd(), ""))

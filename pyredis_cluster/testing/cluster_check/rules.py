@@ -1,0 +1,97 @@
+"""The rules of the cluster check, each with its explanation and advice."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """One kind of finding. A request that breaks it fails on a cluster if `is_error`, else it may mislead."""
+
+    name: str
+    is_error: bool
+    problem: str
+    advice: str
+
+
+CROSS_SLOT: Final = Rule(
+    "cross_slot",
+    True,
+    "has keys of several slots, which a cluster refuses with CROSSSLOT",
+    "Give the keys one hash tag, as in {ann}:cart and {ann}:orders, or use one request for each key.",
+)
+TRANSACTION: Final = Rule(
+    "transaction",
+    True,
+    "begins a transaction whose keys, with the watched ones, are in several slots",
+    "Give the keys one hash tag. If the commands need not be atomic, send them without MULTI: in redis-py, "
+    "pipeline(transaction=False).",
+)
+UNDECLARED_KEY: Final = Rule(
+    "undeclared_key",
+    True,
+    "runs a script that uses an undeclared key outside its slot, which fails unless the same node has it",
+    "Pass every key in KEYS, and give the keys one hash tag.",
+)
+DATABASE: Final = Rule(
+    "database",
+    True,
+    "needs a second database, which a cluster does not have",
+    "Use database 0, and separate the data by prefixes of the keys. In Valkey 9, `cluster-databases` allows "
+    "more databases, but not SWAPDB.",
+)
+SORT_PATTERN: Final = Rule(
+    "sort_pattern",
+    True,
+    "has a BY or GET pattern that a cluster refuses",
+    "Sort in the application, or keep the order in a sorted set. From Redis 7.4 and Valkey 8 on, a pattern "
+    "may have the hash tag of the sorted key.",
+)
+STANDALONE_ONLY: Final = Rule(
+    "standalone_only",
+    True,
+    "is refused in cluster mode",
+    "Remove the flag no-cluster from the script. Change roles with CLUSTER REPLICATE and CLUSTER FAILOVER.",
+)
+ONE_NODE: Final = Rule(
+    "one_node",
+    False,
+    "reaches only the node that gets it",
+    'Check that your cluster client sends it to all primaries: in redis-py, target_nodes="primaries".',
+)
+KEYSPACE_EVENTS: Final = Rule(
+    "keyspace_events",
+    False,
+    "gets the keyspace events of one node only",
+    "Subscribe on every primary, and again after a failover.",
+)
+SPLIT: Final = Rule(
+    "split",
+    False,
+    "has keys of several slots: a cluster client splits it, so that it is not atomic, or refuses it",
+    "If it must be atomic, give the keys one hash tag. In redis-py, MGET and MSET are split only by "
+    "mget_nonatomic and mset_nonatomic.",
+)
+HOT_SLOT: Final = Rule(
+    "hot_slot",
+    False,
+    "is in a slot that takes most keys or requests, so that one node does most of the work",
+    "Use a hash tag for each user, order or queue, not one for all. Divide a busy key into several.",
+)
+EMPTY_TAG: Final = Rule(
+    "empty_tag",
+    False,
+    "has a key with an empty {}, which is no hash tag: the whole key decides its slot",
+    "Look for an empty value or a format string that was not filled in.",
+)
+
+RULES: Final = {
+    rule.name: rule
+    for rule in (
+        *(CROSS_SLOT, TRANSACTION, UNDECLARED_KEY, DATABASE, SORT_PATTERN, STANDALONE_ONLY),
+        *(ONE_NODE, KEYSPACE_EVENTS, SPLIT, HOT_SLOT, EMPTY_TAG),
+    )
+}
+"""All rules by name, in the order of the report."""
