@@ -1,4 +1,4 @@
-"""The entry points of the programs `pyredis-cluster` and `pyredis-sentinel`.
+"""The entry points of the programs `pyredis-cluster`, `pyredis-sentinel` and `pyredis-cli`.
 
 If the first argument is a subcommand, the others belong to it. Otherwise all are arguments of redis-server.
 Modules are imported only when they are needed, so that a server starts within a fraction of a second.
@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from pyredis_cluster.cli.exit_codes import INTERRUPTED
 
-SUBCOMMANDS = frozenset({"up", "run", "status", "cluster"})
+SUBCOMMANDS = frozenset({"up", "run", "status", "cluster", "cli"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
 
 
@@ -24,6 +24,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     program, *given = sys.argv
     words = list(given if arguments is None else arguments)
     try:
+        if words[:1] == ["cli"]:
+            return client_main(words[1:], "pyredis-cluster cli")
         if words and words[0] in SUBCOMMANDS:
             from pyredis_cluster.cli.commands import run_subcommand
 
@@ -59,3 +61,14 @@ def sentinel_main() -> int:
     from pyredis_cluster.cli.redis_server import run_redis_server
 
     return run_redis_server(sys.argv[1:], "pyredis-sentinel")
+
+
+def client_main(arguments: Sequence[str] | None = None, program: str = "pyredis-cli") -> int:
+    """Run `pyredis-cli`, which is the same as `pyredis-cluster cli`. Returns the exit code."""
+    _open_standard_streams()
+    try:
+        from pyredis_cluster.cli.client.arguments import run_client
+
+        return run_client(sys.argv[1:] if arguments is None else arguments, program)
+    except KeyboardInterrupt:
+        return INTERRUPTED

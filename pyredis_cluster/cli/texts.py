@@ -28,6 +28,7 @@ Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]
        pyredis-cluster run --help
        pyredis-cluster status --help
        pyredis-cluster cluster --help
+       pyredis-cluster cli --help
 
 Examples:
        pyredis-cluster (run a server with the default configuration)
@@ -38,6 +39,7 @@ Examples:
        pyredis-cluster /etc/myredis.conf --loglevel verbose -
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
        pyredis-cluster run -- npm test (run a command with a cluster of its own)
+       pyredis-cluster cli -c -p 7000 (type commands, as in redis-cli)
        pyredis-cluster status 127.0.0.1:7000 --watch (show how it fares)
        pyredis-cluster cluster check 127.0.0.1:7000 (what redis-cli --cluster check does)"""
 

@@ -13,14 +13,12 @@ import pytest
 
 from tests.support.ports import free_ports, release_port
 from tests.support.program import connect, wait_until
-from tests.support.servers import needs_tool
 
 README = Path(__file__).parents[2] / "README.md"
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(os.name != "posix", reason="needs a shell"),
-    needs_tool("redis-cli"),
 ]
 
 
@@ -36,7 +34,7 @@ def has_ended(group: int) -> bool:
 def test_three_nodes_become_a_cluster(tmp_path: Path) -> None:
     blocks = re.findall(r"```sh\n(.*?)```", README.read_text("utf-8"), re.DOTALL)
     (start,) = [block for block in blocks if "--cluster-enabled --dir" in block]
-    (join,) = [block for block in blocks if "redis-cli --cluster create" in block]
+    (join,) = [block for block in blocks if "pyredis-cli --cluster create" in block]
     ports = free_ports(3, with_bus=True)
     for number, port in enumerate(ports):
         start, join = (text.replace(f"700{number}", str(port)) for text in (start, join))
@@ -47,7 +45,7 @@ def test_three_nodes_become_a_cluster(tmp_path: Path) -> None:
         for port in ports:
             connect(port).close()
         output = subprocess.run(
-            ["bash", "-c", join], cwd=tmp_path, capture_output=True, text=True, timeout=60
+            ["bash", "-c", join], env={**os.environ, "PATH": path}, capture_output=True, text=True, timeout=60
         )
         assert "[OK] All 16384 slots covered." in output.stdout
     finally:

@@ -1,8 +1,8 @@
 """A cluster as in a tutorial: created, failed over, extended, resharded, reduced and repaired.
 
-All steps and checks use redis-cli, while several kinds of clients write. The test runs twice: as Redis 7.2,
-with answers to redis-cli's questions and the current go-redis; and as Redis 6.2, with options instead of
-answers and the go-redis of that time.
+All steps and checks use redis-cli, while several kinds of clients write. The test runs as Redis 7.2, with
+answers to redis-cli's questions and the current go-redis; as Redis 6.2, with options instead of answers and
+the go-redis of that time; and with pyredis-cli in place of redis-cli, which needs no Redis on the machine.
 
 `PYREDIS_TEST_SLEEP_S=30` sets how long the primary sleeps as in the tutorial, `PYREDIS_TEST_PORTS=7000-7007`
 uses the tutorial's ports, and `PYREDIS_TEST_TUTORIAL=redis-7.0` runs the test with a real server.
@@ -27,14 +27,20 @@ from tests.support.nodes import program
 from tests.support.prompts import converse
 from tests.support.servers import OURS, REDIS_6_2, needs_tool, skip_without
 from tests.support.steady import SteadyWriter, missing
-from tests.support.tutorial import CLI_LIMIT_S, Tutorial, fields, redis_cli, tutorial, until
+from tests.support.tutorial import (
+    CLI_LIMIT_S,
+    PYREDIS_CLI,
+    REDIS_CLI,
+    Tutorial,
+    fields,
+    redis_cli,
+    tutorial,
+    until,
+)
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.real_server,
-    needs_tool("redis-cli"),
-]
+pytestmark = pytest.mark.slow
 
+WITH_REDIS_CLI = [pytest.mark.real_server, needs_tool("redis-cli")]
 SLEEP_S = int(os.environ.get("PYREDIS_TEST_SLEEP_S", "12"))
 KIND = os.environ.get("PYREDIS_TEST_TUTORIAL", OURS)
 FIRST_SIX = range(6)
@@ -185,7 +191,7 @@ def create(nodes: Tutorial) -> None:
     nodes.start(*FIRST_SIX)
     addresses = map(nodes.address, FIRST_SIX)
     code, shown = converse(
-        ["redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1"],
+        [*nodes.client, "--cluster", "create", *addresses, "--cluster-replicas", "1"],
         ("(type 'yes' to accept): ", "yes"),
     )
     assert code == 0, shown
@@ -213,7 +219,7 @@ def sleep(nodes: Tutorial) -> None:
     assert at_last == "OK"
     until(lambda: nodes.replication(0)["slave0"].endswith("lag=0"))
     asleep = subprocess.Popen(
-        ["redis-cli", "-p", str(nodes.ports[0]), "DEBUG", "sleep", str(SLEEP_S)],
+        [*nodes.client, "-p", str(nodes.ports[0]), "DEBUG", "sleep", str(SLEEP_S)],
         stdout=subprocess.PIPE,
         text=True,
     )
@@ -236,7 +242,7 @@ def sleep(nodes: Tutorial) -> None:
     assert_nodes(nodes, 0, [*expected, (0, 3, 7, ""), (4, 1, 2, ""), (5, 2, 3, "")])
     until(lambda: nodes.replication(0)["master_link_status"] == "up")
     assert nodes.cli(0, "-c", "get", "{0}new") == "while it sleeps\n"
-    assert len(meanwhile) > 10
+    assert len(meanwhile) > (10 if nodes.client == REDIS_CLI else 0)  # Python takes longer to start
     assert missing(nodes.ports[1], meanwhile) == []
 
 
@@ -294,7 +300,7 @@ def listed_nodes(text: str) -> set[str]:
 
 def add_nodes(nodes: Tutorial) -> None:
     nodes.start(6, 7)
-    shown = redis_cli("--cluster", "add-node", nodes.address(6), nodes.address(0))
+    shown = redis_cli("--cluster", "add-node", nodes.address(6), nodes.address(0), client=nodes.client)
     shown = nodes.numbered(re.sub(r"\x1b\[[0-9;]*m", "", shown))
     assert shown.startswith(
         ">>> Adding node 127.0.0.1:PORT6 to cluster 127.0.0.1:PORT0\n"
@@ -333,7 +339,7 @@ def reshard(nodes: Tutorial, version: str) -> None:
         )
     else:
         code, shown = converse(
-            ["redis-cli", "-p", str(nodes.ports[0]), "--cluster", "reshard", nodes.address(0)],
+            [*nodes.client, "-p", str(nodes.ports[0]), "--cluster", "reshard", nodes.address(0)],
             ("How many slots do you want to move (from 1 to 16384)? ", str(MOVED)),
             ("What is the receiving node ID? ", nodes.node_id(6)),
             ("Source node #1: ", "all"),
@@ -356,7 +362,7 @@ def reshard(nodes: Tutorial, version: str) -> None:
         f"    Moving slot 5461 from {nodes.node_id(1)}\n    Moving slot 5462 from {nodes.node_id(1)}\n"
     )
     assert work.count("    Moving slot ") == MOVED
-    assert work.count("\nMoving slot ") >= MOVED - 1
+    assert len(re.findall(r"Moving slot \d+ from \S+ to \S+: ", work)) == MOVED
     assert f"Moving slot 5461 from {nodes.address(1)} to {nodes.address(6)}: " in work
     until(lambda: nodes.agree(*FIRST_SIX, 6, 7))
     expected = six_nodes("1365-5460", "6827-10922", "12288-16383")
@@ -370,7 +376,7 @@ def remove_replica(nodes: Tutorial) -> None:
     until(lambda: nodes.replication(7)["master_link_status"] == "up")
     until(lambda: nodes.replication(6)["master_repl_offset"] == nodes.replication(7)["master_repl_offset"])
     assert nodes.cli(6, "dbsize") == nodes.cli(7, "dbsize") != "0\n"
-    redis_cli("--cluster", "del-node", nodes.address(0), nodes.node_id(7))
+    redis_cli("--cluster", "del-node", nodes.address(0), nodes.node_id(7), client=nodes.client)
     nodes.stop(7)
     until(lambda: nodes.agree(*FIRST_SIX, 6))
 
@@ -429,7 +435,7 @@ def serve_the_rest(nodes: Tutorial, there: dict[str, str]) -> None:
 def fix(nodes: Tutorial) -> None:
     """Assign the missing slots to the remaining nodes. redis-cli asks before it does this."""
     code, shown = converse(
-        ["redis-cli", "--cluster", "fix", nodes.address(0)],
+        [*nodes.client, "--cluster", "fix", nodes.address(0)],
         ("Fix these slots by covering with a random node? (type 'yes' to accept): ", "yes"),
     )
     assert code == 0, shown
@@ -450,7 +456,9 @@ def fix(nodes: Tutorial) -> None:
 
 def check(nodes: Tutorial) -> None:
     until(lambda: nodes.agree(*FIRST_SIX))
-    shown = re.sub(r"\x1b\[[0-9;]*m", "", redis_cli("--cluster", "check", nodes.address(0)))
+    shown = re.sub(
+        r"\x1b\[[0-9;]*m", "", redis_cli("--cluster", "check", nodes.address(0), client=nodes.client)
+    )
     assert shown.endswith(CLEAN), shown
     until(lambda: all(nodes.info(number)["cluster_state"] == "ok" for number in FIRST_SIX))
     assert_info(
@@ -474,11 +482,21 @@ def test_the_tutorials_go_program_is_built(go_programs: dict[str, Path]) -> None
     assert set(go_programs) == {"6.2", "7.2"}
 
 
-@pytest.mark.parametrize("version", ["7.2", "6.2"])
-def test_the_life_of_a_cluster(version: str, tmp_path: Path, go_programs: dict[str, Path]) -> None:
+@pytest.mark.parametrize(
+    ("version", "client"),
+    [
+        pytest.param("7.2", REDIS_CLI, id="7.2", marks=WITH_REDIS_CLI),
+        pytest.param("6.2", REDIS_CLI, id="6.2", marks=WITH_REDIS_CLI),
+        pytest.param("7.2", PYREDIS_CLI, id="pyredis-cli"),
+    ],
+)
+def test_the_life_of_a_cluster(
+    version: str, client: tuple[str, ...], tmp_path: Path, go_programs: dict[str, Path]
+) -> None:
     if KIND != OURS and (KIND == REDIS_6_2) != (version == "6.2"):
         pytest.skip(f"{KIND} is no {version}")
     with tutorial(program(KIND), *options_of(version), count=8, directory=tmp_path) as nodes:
+        nodes.client = client
         create(nodes)
         assert nodes.cli(0, "-c", "set", "foo", "bar") == "OK\n"
         with SteadyWriter(nodes.ports[1]) as writer:

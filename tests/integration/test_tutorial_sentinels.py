@@ -28,6 +28,7 @@ from tests.support.program import Running, connect, started
 from tests.support.replicating import info, wait_for_link, wait_until
 from tests.support.sentinels import NAME, Event, SentinelProcess
 from tests.support.servers import REDIS_7_0, REDIS_7_2, Program, find_real_servers, our_program
+from tests.support.tutorial import PYREDIS_CLI, redis_cli
 from tests.support.wire import ConnectionClosedError
 
 pytestmark = pytest.mark.slow
@@ -180,6 +181,7 @@ def live(program: Program, directory: Path, ports: list[int]) -> Outcome:
         old = ports[0]
         writer.wait_for_more()
         assert writer.refused == 0
+        _check_by_hand(nodes, old)
         before = len(writer.keys)
 
         nodes.running[old].process.kill()
@@ -201,7 +203,24 @@ def live(program: Program, directory: Path, ports: list[int]) -> Outcome:
         wait_until(lambda: all(_knows_all_well(s) for s in nodes.sentinels), nodes.logs)
         writer.wait_for_more()
         _check_writes(nodes, writer, new, after)
+        _check_by_hand(nodes, new)
         return _outcome(nodes, {str(old): "OLD", str(new): "NEW", str(other): "OTHER"})
+
+
+def _check_by_hand(nodes: Tutorial, primary: int) -> None:
+    """Do with pyredis-cli what a reader does: ask a sentinel, write to the primary, and read on a replica."""
+
+    def cli(port: int, line: str) -> str:
+        return redis_cli("-p", str(port), "--no-raw", *line.split(), client=PYREDIS_CLI)
+
+    replica = next(port for port in nodes.ports[:3] if port != primary)
+    assert (
+        cli(nodes.ports[3], f"sentinel get-master-addr-by-name {NAME}") == f'1) "127.0.0.1"\n2) "{primary}"\n'
+    )
+    assert "\nconnected_slaves:2\n" in cli(primary, "info replication")
+    assert cli(primary, f"set name {primary}") == "OK\n"
+    wait_until(lambda: cli(replica, "get name") == f'"{primary}"\n', nodes.logs)
+    assert cli(replica, "del name") == "(error) READONLY You can't write against a read only replica.\n"
 
 
 def _knows_all_well(sentinel: SentinelProcess) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import socket
 from collections.abc import Iterator
@@ -27,7 +28,7 @@ The cluster is ready: 3 primaries, all slots.
   127.0.0.1:{1}   5461-10922    –
   127.0.0.1:{2}   10923-16383   –
 
-  redis-cli   redis-cli -c -h 127.0.0.1 -p {0}
+  {client:<12}{client} -c -h 127.0.0.1 -p {0}
   redis-py    RedisCluster("127.0.0.1", {0})
   look        pyredis-cluster status 127.0.0.1:{0} --watch
 
@@ -71,7 +72,8 @@ class TestUp:
     def test_cluster_is_whole_when_it_says_so(self, tmp_path: Path, port: int) -> None:
         with started(OURS, "up", "--replicas", "0", "--port", str(port), directory=tmp_path) as process:
             process.wait_for("Ctrl-C ends it.")
-            assert process.text() == TABLE.format(*range(port, port + NODES))
+            client = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli"
+            assert process.text() == TABLE.format(*range(port, port + NODES), client=client)
             for number in range(port, port + NODES):
                 with RawClient(number) as client:
                     info = client.call("CLUSTER", "INFO")

@@ -20,6 +20,12 @@ PASSWORD = 'it\'s "$HOME" & 50%'
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="needs a POSIX shell")]
 
 
+@pytest.fixture(autouse=True)
+def _without_redis_cli(monkeypatch):
+    """Let programs find only those of this Python's environment."""
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent))
+
+
 def shell(command, **more):
     found = subprocess.run(
         command, shell=True, capture_output=True, text=True, timeout=30, check=False, **more
@@ -44,8 +50,7 @@ def test_a_cluster_with_a_password_on_the_address_of_a_file(tmp_path: Path) -> N
             .replace(" --watch", "")
         )
         assert shell(look).startswith("cluster ok")
-        if shell("redis-cli --version").startswith("redis-cli"):
-            assert shell(f"{rows['redis-cli']} set k v") == "OK\n"
+        assert shell(f"{rows['pyredis-cli']} set k v") == "OK\n"
         client = eval(rows["redis-py"], {"RedisCluster": redis.RedisCluster})
         assert client.ping()
         client.close()
@@ -56,9 +61,8 @@ def test_a_group_with_a_password(tmp_path: Path) -> None:
     with started(OURS, *options, directory=tmp_path) as process:
         process.wait_for("Ctrl-C ends it.")
         rows = dict(line.split(None, 1) for line in process.text().split("\n\n")[3].splitlines())
-        if shell("redis-cli --version").startswith("redis-cli"):
-            assert shell(f"{rows['redis-cli']} set k v") == "OK\n"
-            assert shell(rows["sentinel"]).startswith("127.0.0.1\n")
+        assert shell(f"{rows['pyredis-cli']} set k v") == "OK\n"
+        assert shell(rows["sentinel"]).startswith("127.0.0.1\n")
         client = eval(rows["redis-py"], {"Sentinel": Sentinel})
         assert client.ping()
         client.close()
@@ -74,8 +78,7 @@ def test_the_default_user_is_off(tmp_path: Path, kind: tuple[str, ...]) -> None:
         process.wait_for("Ctrl-C ends it.")
         part = next(part for part in process.text().split("\n\n") if "redis-py" in part)
         rows = dict(line.split(None, 1) for line in part.splitlines())
-        if shell("redis-cli --version").startswith("redis-cli"):
-            assert shell(f"{rows['redis-cli']} set k v") == "OK\n"
+        assert shell(f"{rows['pyredis-cli']} set k v") == "OK\n"
         client = eval(rows["redis-py"], {"RedisCluster": redis.RedisCluster, "Sentinel": Sentinel})
         assert client.acl_whoami() == "o'neil"
         client.close()
@@ -104,8 +107,7 @@ def test_tls(tmp_path: Path, kind: tuple[str, ...]) -> None:
             process.wait_for("Ctrl-C ends it.")
             part = next(part for part in process.text().split("\n\n") if "redis-py" in part)
             rows = dict(line.split(None, 1) for line in part.splitlines())
-            if shell("redis-cli --version").startswith("redis-cli"):
-                assert shell(f"{rows['redis-cli']} set k v") == "OK\n"
+            assert shell(f"{rows['pyredis-cli']} set k v") == "OK\n"
             names = {"RedisCluster": redis.RedisCluster, "Sentinel": Sentinel}
             exec(rows["python"], names)
             client = eval(rows["redis-py"], names)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -23,6 +24,9 @@ appendonly yes
 """
 SLOTS = 16384
 
+REDIS_CLI = ("redis-cli",)
+PYREDIS_CLI = (sys.executable, "-m", "pyredis_cluster", "cli")
+
 CLI_LIMIT_S = 600.0
 """Moving thousands of slots takes minutes on an overloaded machine."""
 _LIMIT_S = 240.0
@@ -42,6 +46,7 @@ class Tutorial:
     ) -> None:
         self.program = program
         self.options = options
+        self.client: Sequence[str] = REDIS_CLI
         self.ports = list(ports)
         self.running: dict[int, Running] = {}
         self._ids: dict[int, str] = {}
@@ -74,8 +79,8 @@ class Tutorial:
         return f"127.0.0.1:{self.ports[number]}"
 
     def cli(self, number: int, *words: str) -> str:
-        """The output of redis-cli when connected to a node. Raises AssertionError if it fails."""
-        return redis_cli("-p", str(self.ports[number]), *words)
+        """The output of the client when connected to a node. Raises AssertionError if it fails."""
+        return redis_cli("-p", str(self.ports[number]), *words, client=self.client)
 
     def node_id(self, number: int) -> str:
         """The id of a node."""
@@ -129,10 +134,10 @@ def fields(text: str) -> dict[str, str]:
     return dict(line.split(":", 1) for line in text.split() if ":" in line)
 
 
-def redis_cli(*words: str) -> str:
-    """The output of redis-cli. Raises AssertionError if it fails."""
+def redis_cli(*words: str, client: Sequence[str] = REDIS_CLI) -> str:
+    """The output of redis-cli, or of another `client`. Raises AssertionError if it fails."""
     done = subprocess.run(
-        ["redis-cli", *words],
+        [*client, *words],
         capture_output=True,
         text=True,
         timeout=CLI_LIMIT_S,

@@ -63,7 +63,7 @@ COMMAND_ROOMS = (
 CLI_ROOMS = (
     ("health", "main"),
     ("commands",),
-    ("run",),
+    ("client", "run"),
     ("cluster_subcommands", "status", "up"),
     ("cluster_runner", "redis_server"),
     ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
@@ -71,6 +71,17 @@ CLI_ROOMS = (
 )
 """The packages and modules of `cli/`, from the top. Each may only import from those after it."""
 
+
+CLIENT_ROOMS = (
+    ("arguments",),
+    ("prompt",),
+    ("history", "lines", "modes"),
+    ("manual", "session"),
+    ("connection", "output"),
+    ("formats",),
+    ("replies",),
+)
+"""The modules of `cli/client/`, in the same way."""
 
 UP_ROOMS = (
     ("arguments", "run"),
@@ -204,7 +215,13 @@ def test_imports_point_downward_even_those_for_types(imports: list[Import]) -> N
 
 @pytest.mark.parametrize(
     ("package", "rooms"),
-    [("server", SERVER_ROOMS), ("commands", COMMAND_ROOMS), ("cli", CLI_ROOMS), ("cli/up", UP_ROOMS)],
+    [
+        ("server", SERVER_ROOMS),
+        ("commands", COMMAND_ROOMS),
+        ("cli", CLI_ROOMS),
+        ("cli/client", CLIENT_ROOMS),
+        ("cli/up", UP_ROOMS),
+    ],
 )
 def test_rooms_import_downward(
     imports: list[Import], package: str, rooms: tuple[tuple[str, ...], ...]

@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterable, Sequence
@@ -240,27 +241,27 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
                 f"ssl_keyfile={files.client_key!r})",
             )
         ]
-    cli = f"-h {host} -p"
+    client, cli = "redis-cli" if shutil.which("redis-cli") else "pyredis-cli", f"-h {host} -p"
     if shape.is_cluster:
         rows = [
-            ("redis-cli", f"redis-cli -c {cli} {port}{cli_login}"),
+            (client, f"{client} -c {cli} {port}{cli_login}"),
             *tls_row,
             ("redis-py", f'RedisCluster("{host}", {port}{py_login})'),
             ("look", f"pyredis-cluster status {host}:{port} --watch{status_login}"),
         ]
     elif shape.standalone:
         rows = [
-            ("redis-cli", f"redis-cli {cli} {port}{cli_login}"),
+            (client, f"{client} {cli} {port}{cli_login}"),
             *tls_row,
             ("redis-py", f'Redis("{host}", {port}{py_login})'),
         ]
     else:
         sentinel_port = shape.ports[shape.server_count]
         rows = [
-            ("redis-cli", f"redis-cli {cli} {port}{cli_login}"),
+            (client, f"{client} {cli} {port}{cli_login}"),
             (
                 "sentinel",
-                f"redis-cli {cli} {sentinel_port}{tls} sentinel get-master-addr-by-name {MASTER_NAME}",
+                f"{client} {cli} {sentinel_port}{tls} sentinel get-master-addr-by-name {MASTER_NAME}",
             ),
             *tls_row,
             (

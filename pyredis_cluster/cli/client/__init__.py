@@ -1,0 +1,1 @@
+"""`pyredis-cli`: a client with the everyday options of redis-cli, and its output."""

@@ -1,0 +1,259 @@
+"""The command line of `pyredis-cli`."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, cast
+from urllib.parse import unquote, urlsplit
+
+import click
+from click.core import ParameterSource
+
+from pyredis_cluster.cli.client import modes
+from pyredis_cluster.cli.client.connection import HIGHEST_PORT, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.lines import Interpreter
+from pyredis_cluster.cli.client.output import Format, Output, complain
+from pyredis_cluster.cli.client.session import RefusedError, Session, Settings
+from pyredis_cluster.cli.cluster_runner import (
+    ask_password,
+    askpass_option,
+    password_option,
+    tls_options,
+    user_option,
+)
+from pyredis_cluster.version import __version__
+
+if TYPE_CHECKING:
+    from pyredis_cluster.admin.tls import TlsOptions
+
+_HOST, _PORT = "127.0.0.1", 6379
+_CLUSTER: Final = "--cluster"
+_WARNING: Final = (
+    "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe."
+)
+_EXAMPLES: Final = """\b
+Examples:
+  pyredis-cli -c -p 7000
+  pyredis-cli -c -p 7000 set greeting hello
+  pyredis-cli -x set photo < photo.png
+  pyredis-cli --eval script.lua key1 key2 , argument1
+  pyredis-cli --cluster check 127.0.0.1:7000
+"""
+
+
+def run_client(words: Sequence[str], program: str) -> int:
+    """Run the client with these arguments. Returns the exit code."""
+    try:
+        command, arguments = _command_for(list(words), program)
+        name = program if command is client else f"{program} {_CLUSTER}"
+        return int(command.main(arguments, prog_name=name, standalone_mode=False) or 0)
+    except click.ClickException as error:
+        error.show()
+        return error.exit_code
+    except click.Abort:
+        raise KeyboardInterrupt from None
+
+
+def _command_for(words: list[str], program: str) -> tuple[click.Command, list[str]]:
+    """The client and its arguments, or for `--cluster` our command `cluster` and the arguments for that."""
+    if _CLUSTER not in words:
+        return client, words
+    at = words.index(_CLUSTER)
+    before = client.make_context(program, words[:at])
+    if before.params["words"]:  # `--cluster` is an argument of a Redis command
+        return client, words
+    from pyredis_cluster.cli.cluster_subcommands import cluster
+
+    # Pass on the login and the options of TLS. As in redis-cli, the others have no effect here.
+    shared = {each.name for each in cluster.commands["check"].params}
+    options: list[str] = []
+    for each in client.params:
+        if each.name in shared and (value := before.params.get(each.name or "")):
+            options += [each.opts[0]] if value is True else [each.opts[0], value]
+    name, rest = words[at + 1 : at + 2], words[at + 2 :]
+    return cluster, [*name, *(options if name not in ([], ["help"]) else []), *rest]
+
+
+def _take_url(context: click.Context, _: click.Parameter, text: str | None) -> None:
+    """Make the parts of a URL the defaults of the other options."""
+    if text is None:
+        return
+    try:
+        url = urlsplit(text)
+        if url.scheme not in ("redis", "rediss"):
+            raise ValueError("it must begin with redis:// or rediss://")
+        parts = {
+            "host": url.hostname,
+            "port": url.port,
+            "database": url.path[1:],
+            "tls": url.scheme != "redis",
+        }
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+    # A single word before the `@` is the password.
+    user, password = (None, url.username) if url.password is None else (url.username, url.password)
+    parts |= {"user": user and unquote(user), "password": password and unquote(password)}
+    context.default_map = {name: value for name, value in parts.items() if value}
+
+
+@dataclass(frozen=True, slots=True)
+class _Task:
+    """The options that say what to do."""
+
+    words: tuple[str, ...]
+    times: int
+    reads_last_word: bool
+    fails_at_errors: bool
+    script: str | None
+    scans: bool
+    pattern: str | None
+    count: int
+    pipes: bool
+    pipe_timeout: float
+
+
+@click.command(context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
+@click.option("-h", "host", default=_HOST, show_default=True, metavar="HOST", help="The server's host.")
+@click.option(
+    "-p",
+    "port",
+    type=click.IntRange(1, HIGHEST_PORT),
+    default=_PORT,
+    metavar="PORT",
+    help=f"Its port; {_PORT} by default.",
+)
+@click.option("-s", "path", metavar="PATH", help="A Unix socket instead of host and port.")
+@click.option(
+    "-u",
+    metavar="URL",
+    is_eager=True,
+    expose_value=False,
+    callback=_take_url,
+    help="redis://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS.",
+)
+@password_option
+@user_option
+@askpass_option
+@click.option("--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn about a password in -a or -u.")
+@click.option("-n", "database", type=int, default=0, metavar="NUMBER", help="The database.")
+@click.option("-c", "follows_redirections", is_flag=True, help="Follow a cluster's MOVED and ASK.")
+@click.option("-2", "resp2", is_flag=True, help="Use RESP2; the default, except with --json.")
+@click.option("-3", "resp3", is_flag=True, help="Use RESP3.")
+@click.option("-r", "times", type=int, default=1, metavar="N", help="Run COMMAND N times; -1 is without end.")
+@click.option(
+    "-i",
+    "interval_s",
+    type=click.FloatRange(0, 1e6),
+    default=0,
+    metavar="SECONDS",
+    help="Pause after each request.",
+)
+@click.option("-x", "reads_last_word", is_flag=True, help="Standard input is the last argument of COMMAND.")
+@click.option("-e", "fails_at_errors", is_flag=True, help="Exit with 1 if COMMAND gets an error reply.")
+@click.option("--raw", is_flag=True, help="Print values alone; the default in a pipe.")
+@click.option("--no-raw", is_flag=True, help="Print types and quotes; the default in a terminal.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@click.option("--csv", is_flag=True, help="Print values with commas between them.")
+@click.option("-d", "delimiter", default="\n", metavar="TEXT", help="With --raw, the text between values.")
+@click.option("-D", "end", default="\n", metavar="TEXT", help="With --raw, the text after each reply.")
+@click.option(
+    "--show-pushes",
+    type=bool,
+    default=None,
+    metavar="yes|no",
+    help="Print messages of RESP3; yes in a terminal.",
+)
+@click.option(
+    "--eval", "script", metavar="FILE", help="Run a Lua script; keys, a comma and arguments follow."
+)
+@click.option("--scan", "scans", is_flag=True, help="List the keys of the server.")
+@click.option("--pattern", metavar="PATTERN", help="With --scan, only the keys that match.")
+@click.option("--count", type=int, default=10, metavar="N", help="With --scan, the COUNT of each request.")
+@click.option("--pipe", "pipes", is_flag=True, help="Send standard input as it is, and count the replies.")
+@click.option(
+    "--pipe-timeout",
+    type=click.FloatRange(0, 1e6),
+    default=30,
+    metavar="SECONDS",
+    help="With --pipe, the time limit for a reply; 30 by default, and 0 for none.",
+)
+@tls_options
+@click.version_option(__version__, "--version", "-v", message="pyredis-cli %(version)s")
+@click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[COMMAND [ARGUMENT ...]]")
+@click.pass_context
+def client(context: click.Context, /, *, tls: TlsOptions | None, **options: Any) -> int:
+    """Send a command to a Redis server, as redis-cli does.
+
+    Without a command, it shows a prompt or runs the lines of standard input. `--cluster help` lists the
+    commands that create and look after a cluster.
+    """
+    task = _Task(**{name: options[name] for name in _Task.__slots__})
+    if task.words and (task.scans or task.pipes):
+        raise click.UsageError("--scan and --pipe take no command.")
+    settings = Settings(
+        user=options["user"],
+        password=ask_password() if options["askpass"] else _password(context),
+        tls=tls,
+        uses_resp3=(options["resp3"] or options["as_json"]) and not options["resp2"],
+        follows_redirections=options["follows_redirections"],
+        interval_s=options["interval_s"],
+    )
+    endpoint = Endpoint(options["host"], options["port"], options["path"])
+    with contextlib.closing(Session(endpoint, options["database"], settings, _output(options))) as session:
+        try:
+            return 0 if _carry_out(task, session) else 1
+        except (NoConnectionError, RefusedError) as error:
+            complain(str(error))
+            return 1
+
+
+def _password(context: click.Context) -> str | None:
+    """The password of -a, or else that of -u, or else that of the environment."""
+    password: str | None = context.params["password"]
+    in_url = (context.default_map or {}).get("password")
+    is_given = context.get_parameter_source("password") is ParameterSource.COMMANDLINE
+    if (is_given or in_url) and not context.params["is_quiet"]:
+        complain(_WARNING)
+    return password if is_given else in_url or password
+
+
+def _output(options: dict[str, Any]) -> Output:
+    is_terminal = sys.stdout.isatty()
+    by_option: dict[str, Format] = {"as_json": "json", "csv": "csv", "no_raw": "formatted", "raw": "raw"}
+    chosen = [name for option, name in by_option.items() if options[option]]
+    return Output(
+        chosen[0] if chosen else "formatted" if is_terminal else "raw",
+        os.fsencode(options["delimiter"]),
+        os.fsencode(options["end"]),
+        shows_pushes=is_terminal if options["show_pushes"] is None else options["show_pushes"],
+    )
+
+
+def _carry_out(task: _Task, session: Session) -> bool:
+    """Do what the options say. Returns whether it went well. Raises NoConnectionError and RefusedError."""
+    source = cast(io.BufferedIOBase, sys.stdin.buffer)
+    words = list(map(os.fsencode, task.words))
+    if task.pipes:
+        return modes.pipe(session, source, task.pipe_timeout)
+    if task.scans:
+        modes.scan(session, None if task.pattern is None else os.fsencode(task.pattern), task.count)
+    elif words[:1] and words[0].lower() == b"help":
+        Interpreter(session).show_help(words[1:])
+    elif words or task.script:
+        words += [source.read()] if task.reads_last_word else []
+        session.ends_at_errors = task.fails_at_errors
+        modes.run_command(
+            session, modes.eval_request(task.script, words) if task.script else words, task.times
+        )
+    elif sys.stdin.isatty() and sys.stdout.isatty():
+        from pyredis_cluster.cli.client.prompt import Prompt
+
+        Prompt(Interpreter(session)).run()
+    else:
+        Interpreter(session).run(lambda: source.readline() or None)
+    return True

@@ -1,0 +1,128 @@
+"""Turns replies into the texts that redis-cli prints. No text has a line end after it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Final
+
+from pyredis_cluster.cli.client.replies import AGGREGATES, Kind, Reply
+from pyredis_cluster.protocol.words import quote_word
+
+_LABELS: Final = {
+    Kind.ERROR: b"(error) ",
+    Kind.INTEGER: b"(integer) ",
+    Kind.DOUBLE: b"(double) ",
+    Kind.BIG_NUMBER: b"(big number) ",
+    Kind.NULL: b"(nil)",
+}
+_EMPTY: Final = {Kind.ARRAY: b"array", Kind.SET: b"set", Kind.MAP: b"hash", Kind.PUSH: b"push"}
+_MARKS: Final = {Kind.ARRAY: b")", Kind.SET: b"~", Kind.MAP: b"#", Kind.PUSH: b")"}
+_STRINGS: Final = frozenset({Kind.STATUS, Kind.BULK, Kind.VERBATIM})
+
+_REPORTS: Final = frozenset(
+    {
+        *(b"info", b"lolwut", b"client info", b"client list", b"cluster info", b"cluster nodes"),
+        *(b"debug client-eviction", b"debug htstats", b"debug htstats-key"),
+        *(b"latency doctor", b"latency graph", b"memory doctor", b"memory malloc-stats"),
+    }
+)
+
+
+def is_report(request: Sequence[bytes]) -> bool:
+    """Whether the reply to this request is a text for people, which is printed as it is in every format."""
+    return request[0].lower() in _REPORTS or b" ".join(request[:2]).lower() in _REPORTS
+
+
+def formatted(reply: Reply, indent: bytes = b"") -> bytes:
+    """The format for terminals, with types, quotes and numbered elements. `indent` begins further lines."""
+    kind = reply.kind
+    if kind is Kind.BULK:
+        return quote_word(reply.text)
+    if kind is Kind.BOOLEAN:
+        return b"(%b)" % _truth(reply)
+    if kind not in AGGREGATES:
+        return _LABELS.get(kind, b"") + reply.text
+    if not reply.items:
+        return b"(empty %b)" % _EMPTY[kind]
+    width = len(str(len(reply.pairs if kind is Kind.MAP else reply.items)))
+    inner = indent + b" " * (width + 2)
+    if kind is Kind.MAP:
+        entries = [_entry(key, value, inner) for key, value in reply.pairs]
+    else:
+        entries = [formatted(item, inner) for item in reply.items]
+    numbered = [b"%*d%b %b" % (width, n, _MARKS[kind], entry) for n, entry in enumerate(entries, 1)]
+    return (b"\n" + indent).join(numbered)
+
+
+def _entry(key: Reply, value: Reply, indent: bytes) -> bytes:
+    gap = b"\n" + indent if _takes_several_lines(value) else b""
+    return b"%b => %b%b" % (formatted(key, indent), gap, formatted(value, indent))
+
+
+def _takes_several_lines(reply: Reply) -> bool:
+    values = reply.items[1::2] if reply.kind is Kind.MAP else reply.items
+    return len(values) > 1 or any(map(_takes_several_lines, values))
+
+
+def invalidation(push: Reply) -> bytes | None:
+    """The short form of a message of client tracking that names keys. None for other messages."""
+    match push.items:
+        case (Reply(text=b"invalidate"), Reply(kind=Kind.ARRAY, items=keys)):
+            return b"-> invalidate: " + b", ".join([b"'%b'" % key.text for key in keys])
+    return None
+
+
+def raw(reply: Reply, delimiter: bytes = b"\n") -> bytes:
+    """The format for pipes: the values alone, with `delimiter` between them."""
+    if reply.kind is Kind.MAP:
+        return delimiter.join(
+            [raw(key, delimiter) + b" " + raw(value, delimiter) for key, value in reply.pairs]
+        )
+    if reply.kind in AGGREGATES:
+        return delimiter.join([raw(item, delimiter) for item in reply.items])
+    if reply.kind is Kind.BOOLEAN:
+        return b"(%b)" % _truth(reply)
+    return reply.text + b"\n" if reply.is_error else reply.text
+
+
+def as_csv(reply: Reply) -> bytes:
+    """The values in one line, with commas between them."""
+    kind = reply.kind
+    if kind in AGGREGATES:
+        return b",".join(map(as_csv, reply.items))
+    if kind is Kind.ERROR:
+        return b"ERROR," + quote_word(reply.text)
+    if kind in _STRINGS:
+        return quote_word(reply.text)
+    if kind is Kind.BOOLEAN:
+        return _truth(reply)
+    return b"NULL" if kind is Kind.NULL else reply.text
+
+
+def as_json(reply: Reply) -> bytes:
+    """JSON, except that an error is written as `error:"…"`, and that strings keep bytes of any encoding."""
+    kind = reply.kind
+    if kind is Kind.MAP:
+        return b"{%b}" % b",".join([_json_key(key) + b":" + as_json(value) for key, value in reply.pairs])
+    if kind in AGGREGATES:
+        return b"[%b]" % b",".join(map(as_json, reply.items))
+    if kind is Kind.ERROR:
+        return b"error:" + _json_string(reply.text)
+    if kind in _STRINGS:
+        return _json_string(reply.text)
+    if kind is Kind.BOOLEAN:
+        return _truth(reply)
+    return b"null" if kind is Kind.NULL else reply.text
+
+
+def _json_key(key: Reply) -> bytes:
+    return as_json(key) if key.kind in _STRINGS else _json_string(as_json(key))
+
+
+def _json_string(text: bytes) -> bytes:
+    return json.dumps(text.decode("latin-1"), ensure_ascii=False).encode("latin-1")
+
+
+def _truth(reply: Reply) -> bytes:
+    return b"true" if reply.text == b"t" else b"false"

@@ -1,0 +1,64 @@
+"""The lines that were typed at the prompt, in a file that only the user can read, and without passwords."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from prompt_toolkit.history import History
+
+from pyredis_cluster.cli.client.output import bytes_of, text_of
+
+PATH_VARIABLE: Final = "PYREDIS_CLI_HISTFILE"
+_MOST_LINES: Final = 1000
+
+_SECRET: Final = re.compile(
+    r"""\s*(?:[-+]?\d+\s+)?  # a number of repetitions
+    (?: auth\b
+      | acl\s+setuser\b
+      | (?:hello|migrate)\s.*\bauth2?\b
+      | (?:config\s+set|sentinel\s+(?:config\s+)?set)\s.*(?:pass|auth)\b )""",
+    re.IGNORECASE | re.VERBOSE | re.DOTALL,
+)
+
+
+def has_secret(line: str) -> bool:
+    """Whether a line may contain a password, even if it is no valid command."""
+    return _SECRET.match(re.sub("[\"']", "", line)) is not None
+
+
+class PrivateHistory(History):
+    """The history in `~/.pyredis_cli_history`, or in the file that the environment names.
+
+    If that file cannot be used, the history lasts as long as the program.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._path = Path(os.environ.get(PATH_VARIABLE) or os.path.expanduser("~/.pyredis_cli_history"))
+
+    def load_history_strings(self) -> Iterable[str]:
+        """The last lines of the file, the newest first."""
+        try:
+            return map(text_of, reversed(self._path.read_bytes().splitlines()[-_MOST_LINES:]))
+        except OSError:
+            return ()
+
+    def append_string(self, string: str) -> None:
+        """Remember a line, unless it has a password."""
+        for line in string.splitlines():
+            if not has_secret(line):
+                super().append_string(line)
+
+    def store_string(self, string: str) -> None:
+        """Append a line to the file."""
+        with contextlib.suppress(OSError), open(self._path, "ab", opener=_open_privately) as file:
+            file.write(bytes_of(string) + b"\n")
+
+
+def _open_privately(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)

@@ -1,0 +1,128 @@
+"""Runs lines that are typed at the prompt or come from standard input."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Final
+
+import click
+
+from pyredis_cluster.cli.client.connection import HIGHEST_PORT, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.manual import Manual, own_manual
+from pyredis_cluster.cli.client.output import complain, say, text_of
+from pyredis_cluster.cli.client.session import Session
+from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+
+_NUMBER: Final = re.compile(rb"[-+]?\d{1,18}")
+_SLOW_S: Final = 0.5
+"""The duration of a command is printed if it is at least this long."""
+_POLL_S: Final = 0.05
+
+
+class Interpreter:
+    """Runs lines: commands for the server, and `help`, `connect`, `clear` and `quit`."""
+
+    def __init__(self, session: Session) -> None:
+        self.session = session
+        self._manual: Manual | None = None
+        session.shows_redirections = True
+
+    def run(self, read_line: Callable[[], bytes | None]) -> None:
+        """Connect, then run the lines of `read_line` until it returns None, or a line says `quit`."""
+        with self._surviving():
+            self.session.connect()
+        while True:
+            with self._showing_messages():
+                line = read_line()
+            if line is None or not self._run_line(line):
+                return
+
+    @property
+    def manual(self) -> Manual:
+        """The server's documentation of its commands, or else our own. It is fetched at the first use."""
+        if self._manual is None and self.session.is_idle:
+            with self._surviving():
+                docs = self.session.ask(b"COMMAND", b"DOCS")
+                self._manual = Manual(docs) if docs.items else None
+        self._manual = self._manual or own_manual()
+        return self._manual
+
+    def show_help(self, topic: list[bytes]) -> None:
+        """Print what the manual says about a command or group."""
+        say(self.manual.help(list(map(text_of, topic))))
+
+    def _run_line(self, line: bytes) -> bool:
+        """Run one line. Returns False if it says `quit`."""
+        try:
+            words = split_words(line)
+        except UnbalancedQuotes:
+            say("Invalid argument(s)")
+            return True
+        with self._surviving():
+            match [word.lower() for word in words[:1]] + words[1:]:
+                case []:
+                    pass
+                case [b"quit" | b"exit", *_]:
+                    return False
+                case [b"help" | b"?", *topic]:
+                    self.show_help(topic)
+                case [b"clear"]:
+                    click.clear()
+                case [b"connect", host, port]:
+                    self._connect(host, port)
+                case [times, _, *_] if _NUMBER.fullmatch(times):
+                    self._run_command(words[1:], int(times))
+                case _:
+                    self._run_command(words, 1)
+        return True
+
+    def _connect(self, host: bytes, port: bytes) -> None:
+        if _NUMBER.fullmatch(port) and 0 < int(port) <= HIGHEST_PORT:
+            self.session.connect(Endpoint(text_of(host), int(port)))
+        else:
+            complain(f"Invalid port: {text_of(port)}")
+
+    def _run_command(self, request: list[bytes], times: int) -> None:
+        if times <= 0:
+            say("Invalid redis-cli repeat command option value.")
+            return
+        began_s = time.monotonic()
+        self.session.run(request, times)
+        duration_s = time.monotonic() - began_s
+        if duration_s >= _SLOW_S and self.session.output.format == "formatted":
+            say(f"({duration_s:.2f}s)")
+
+    @contextlib.contextmanager
+    def _surviving(self) -> Iterator[None]:
+        """Report a lost connection and go on. The next command connects again."""
+        try:
+            yield
+        except NoConnectionError as error:
+            self.session.close()
+            complain(str(error))
+
+    @contextlib.contextmanager
+    def _showing_messages(self) -> Iterator[None]:
+        """Print the messages of subscriptions while the with-block waits for a line."""
+        if not self.session.is_subscribed:
+            yield
+            return
+        is_over = threading.Event()
+
+        def show() -> None:
+            with self._surviving():
+                while not is_over.is_set():
+                    if self.session.connection.has_reply(_POLL_S):
+                        self.session.show_message()
+
+        thread = threading.Thread(target=show, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_over.set()
+            thread.join()

@@ -1,0 +1,183 @@
+"""Grammar and summaries of commands from COMMAND DOCS, for hints, completion and `help`."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from pyredis_cluster.cli.client.output import text_of
+from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
+
+_GENERAL_HELP: Final = """\
+  help COMMAND   the grammar and the summary of a command
+  help @GROUP    those of all commands of a group: {groups}
+  Tab            completes commands and their options; arrow keys and Ctrl-R find earlier lines
+  5 COMMAND      runs a command five times
+  connect HOST PORT, clear, quit"""
+
+
+@dataclass(frozen=True, slots=True)
+class Argument:
+    """An argument of a command: a value, a token, a token with a value, or a group of `parts`."""
+
+    name: str = ""
+    """Empty for a token alone and for a group."""
+    token: str = ""
+    parts: tuple[Argument, ...] = ()
+    is_choice: bool = False
+    is_optional: bool = False
+    is_multiple: bool = False
+    repeats_token: bool = False
+
+    def __str__(self) -> str:
+        value = ("|" if self.is_choice else " ").join(map(str, self.parts)) or self.name
+        text = f"{self.token} {value}".strip()
+        if self.is_multiple:
+            text += f" [{text if self.repeats_token else value} ...]"
+        return f"[{text}]" if self.is_optional else text
+
+    @property
+    def tokens(self) -> list[str]:
+        """All fixed words within this argument."""
+        return [*filter(None, [self.token]), *[token for part in self.parts for token in part.tokens]]
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A command or subcommand. Its name is in upper case."""
+
+    name: str
+    summary: str
+    since: str
+    group: str
+    arguments: tuple[Argument, ...]
+
+    def __str__(self) -> str:
+        grammar = " ".join([self.name, *map(str, self.arguments)])
+        return f"  {grammar}\n  summary: {self.summary}\n  since: {self.since}\n  group: {self.group}"
+
+
+class Manual:
+    """The commands in a reply to COMMAND DOCS, in either version of the protocol."""
+
+    def __init__(self, docs: Reply) -> None:
+        self._entries = {entry.name: entry for entry in sorted(_entries(docs), key=lambda entry: entry.name)}
+
+    def help(self, topic: Sequence[str]) -> str:
+        """The text that `help` prints for these words: a command, `@` and a group, or none."""
+        if not topic:
+            groups = sorted({entry.group for entry in self._entries.values()})
+            return _GENERAL_HELP.format(groups=", ".join(groups))
+        wanted = " ".join(topic).upper()
+        found = [
+            f"\n{entry}\n"
+            for entry in self._entries.values()
+            if f"{entry.name} ".startswith(f"{wanted} ") or wanted == f"@{entry.group.upper()}"
+        ]
+        return "".join(found) or f"There is no such command or group: {' '.join(topic)}"
+
+    def hint(self, words: Sequence[str]) -> str:
+        """The grammar of what may follow these words."""
+        entry, given = self._find(words)
+        return " ".join(map(str, _remaining(entry.arguments, given))) if entry else ""
+
+    def next_words(self, words: Sequence[str]) -> list[str]:
+        """The commands, subcommands or tokens that may follow these words."""
+        if words and words[0].lower() == "help":
+            return self.next_words(words[1:]) if len(words) < 3 else []
+        before = "".join([f"{word.upper()} " for word in words])
+        names = {name[len(before) :].split()[0] for name in self._entries if name.startswith(before)}
+        entry, given = self._find(words)
+        if names or entry is None:
+            return sorted(names)
+        return list(
+            dict.fromkeys(token for each in _remaining(entry.arguments, given) for token in each.tokens)
+        )
+
+    def _find(self, words: Sequence[str]) -> tuple[Entry | None, list[str]]:
+        """The command that these words begin with, and the other words in upper case."""
+        upper = [word.upper() for word in words]
+        length = 2 if len(upper) > 1 and " ".join(upper[:2]) in self._entries else 1
+        return self._entries.get(" ".join(upper[:length])), upper[length:]
+
+
+def own_manual() -> Manual:
+    """The manual of our own default version, for a server that is not reached or has no COMMAND DOCS."""
+    from pyredis_cluster.commands.registry import commands_for
+    from pyredis_cluster.execution.declarations.describe import document
+    from pyredis_cluster.protocol.reply import encode
+    from pyredis_cluster.version import DEFAULT
+
+    docs = {command.name: document(command) for command in commands_for(DEFAULT).values()}
+    return Manual(read_reply(io.BytesIO(encode(docs))))
+
+
+def _remaining(arguments: Sequence[Argument], given: list[str]) -> list[Argument]:
+    """The arguments that the `given` words have not filled yet.
+
+    Leading values are matched by position and options by their tokens, which is right for most commands.
+    """
+    rest = list(arguments)
+    while rest and given and not rest[0].tokens:
+        first = rest.pop(0)
+        if first.is_multiple and not first.is_optional and not first.parts:
+            return [replace(first, is_optional=True), *_unused(rest, given)]
+        if first.parts or first.is_multiple:
+            return [first, *_unused(rest, given)]
+        given = given[1:]
+    return [*(_value_after(given[-1], rest) if given else ()), *_unused(rest, given)]
+
+
+def _unused(arguments: Sequence[Argument], given: Sequence[str]) -> list[Argument]:
+    return [each for each in arguments if each.repeats_token or not set(each.tokens) & set(given)]
+
+
+def _value_after(token: str, arguments: Sequence[Argument]) -> Iterator[Argument]:
+    for each in arguments:
+        if each.token == token and (each.name or each.parts):
+            yield replace(each, token="", is_optional=False, is_multiple=False)
+        else:
+            yield from _value_after(token, each.parts)
+
+
+class _Fields:
+    """A map of COMMAND DOCS. Missing fields are empty."""
+
+    def __init__(self, reply: Reply) -> None:
+        self._fields = {text_of(key.text): value for key, value in reply.pairs}
+
+    def text(self, name: str) -> str:
+        return text_of(self._fields[name].text) if name in self._fields else ""
+
+    def reply(self, name: str) -> Reply:
+        return self._fields.get(name, Reply(Kind.NULL))
+
+
+def _entries(docs: Reply) -> Iterator[Entry]:
+    for name, reply in docs.pairs:
+        fields = _Fields(reply)
+        yield Entry(
+            text_of(name.text).upper().replace("|", " "),
+            fields.text("summary"),
+            fields.text("since"),
+            fields.text("group"),
+            tuple(map(_argument, fields.reply("arguments").items)),
+        )
+        yield from _entries(fields.reply("subcommands"))
+
+
+def _argument(reply: Reply) -> Argument:
+    fields = _Fields(reply)
+    kind, flags = fields.text("type"), {flag.text for flag in fields.reply("flags").items}
+    has_name = kind not in ("pure-token", "oneof", "block")
+    return Argument(
+        name=fields.text("display_text") or fields.text("name") if has_name else "",
+        token=fields.text("token"),
+        parts=tuple(map(_argument, fields.reply("arguments").items)),
+        is_choice=kind == "oneof",
+        is_optional=b"optional" in flags,
+        is_multiple=b"multiple" in flags,
+        repeats_token=b"multiple_token" in flags,
+    )

@@ -1,0 +1,91 @@
+"""What the client does without a prompt: one command, `--eval`, `--scan` and `--pipe`."""
+
+from __future__ import annotations
+
+import io
+import secrets
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from pyredis_cluster.cli.client.formats import formatted
+from pyredis_cluster.cli.client.output import complain, say, text_of, write
+from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.client.session import RefusedError, Session
+from pyredis_cluster.protocol.command_stream import encode_request
+
+_CHUNK_BYTES: Final = 64 << 10
+_GLANCE_S: Final = 0.001
+
+
+def run_command(session: Session, request: Sequence[bytes], times: int) -> None:
+    """Run a command. If it subscribes, print the messages until Ctrl-C."""
+    session.run(request, times)
+    while session.is_subscribed:
+        session.show_message()
+
+
+def eval_request(path: str, words: Sequence[bytes]) -> list[bytes]:
+    """The EVAL for the script in a file. `words` are the keys, a comma, and the arguments.
+
+    Raises RefusedError if the file cannot be read.
+    """
+    try:
+        script = Path(path).read_bytes()
+    except OSError as error:
+        raise RefusedError(f"Can't open file '{path}': {error.strerror}") from None
+    keys = words.index(b",") if b"," in words else len(words)
+    return [b"EVAL", script, b"%d" % keys, *words[:keys], *words[keys + 1 :]]
+
+
+def scan(session: Session, pattern: bytes | None, count: int) -> None:
+    """Print the keys of one server, each on a line. Raises RefusedError."""
+    options = [*([b"MATCH", pattern] if pattern is not None else []), b"COUNT", b"%d" % count]
+    is_formatted = session.output.format == "formatted"
+    cursor = b"0"
+    while True:
+        reply = session.ask(b"SCAN", cursor, *options)
+        if len(reply.items) != 2:
+            raise RefusedError(f"SCAN error: {text_of(reply.text)}")
+        cursor, keys = reply.items[0].text, reply.items[1].items
+        write(b"".join([(formatted(key) if is_formatted else key.text) + b"\n" for key in keys]))
+        if cursor == b"0":
+            return
+        time.sleep(session.settings.interval_s)
+
+
+def pipe(session: Session, source: io.BufferedIOBase, limit_s: float) -> bool:
+    """Send `source` as it is, and print the errors and the number of replies. Returns whether all went well.
+
+    After the last request, each reply may take `limit_s`, or any time if that is 0.
+    """
+    connection = session.connection
+    replies = errors = 0
+
+    def count(reply: Reply) -> None:
+        nonlocal replies, errors
+        replies += 1
+        if reply.is_error:
+            errors += 1
+            complain(text_of(reply.text))
+
+    while chunk := source.read1(_CHUNK_BYTES):
+        connection.send(chunk)
+        while connection.has_reply(_GLANCE_S):
+            count(connection.reply())
+    # The requests were not counted, so an ECHO marks their end. The line end completes an inline request.
+    last = Reply(Kind.BULK, secrets.token_hex(10).encode())
+    connection.send(b"\r\n" + encode_request(b"ECHO", last.text))
+    say("All data transferred. Waiting for the last reply...")
+    while True:
+        if limit_s and not connection.has_reply(limit_s):
+            complain(f"No replies for {limit_s:g} seconds: exiting.")
+            errors += 1
+            break
+        if (reply := connection.reply()) == last:
+            say("Last reply received from server.")
+            break
+        count(reply)
+    say(f"errors: {errors}, replies: {replies}")
+    return not errors

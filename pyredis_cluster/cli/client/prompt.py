@@ -1,0 +1,101 @@
+"""The prompt in a terminal: editing, history, completion, and the grammar of the command as a hint."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import deque
+from collections.abc import Iterator
+from typing import Final
+
+from prompt_toolkit import PromptSession
+from prompt_toolkit.application import get_app
+from prompt_toolkit.completion import CompleteEvent, Completer, Completion
+from prompt_toolkit.document import Document
+from prompt_toolkit.layout.processors import AfterInput
+from prompt_toolkit.patch_stdout import patch_stdout
+from prompt_toolkit.shortcuts import CompleteStyle
+
+from pyredis_cluster.cli.client.history import PrivateHistory
+from pyredis_cluster.cli.client.lines import Interpreter
+from pyredis_cluster.cli.client.manual import Manual
+from pyredis_cluster.cli.client.output import bytes_of, say, text_of
+from pyredis_cluster.cli.printable import printable
+from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+
+_FAINT: Final = "fg:ansibrightblack"
+_READING: Final = "Reading messages... (press Ctrl-C to quit or type a command)"
+
+
+class Prompt:
+    """Reads lines from the terminal and runs them."""
+
+    def __init__(self, interpreter: Interpreter) -> None:
+        self._interpreter = interpreter
+        self._session = interpreter.session
+        self._pasted: deque[str] = deque()
+        self._editor: PromptSession[str] = PromptSession(
+            history=PrivateHistory(),
+            complete_while_typing=False,
+            complete_style=CompleteStyle.READLINE_LIKE,
+            input_processors=[AfterInput(self._hint, _FAINT)],
+        )
+
+    def run(self) -> None:
+        """Run lines until `quit`, Ctrl-D, or Ctrl-C at an empty prompt.
+
+        Otherwise, Ctrl-C ends a subscription, MONITOR or a command that waits, by making a new connection.
+        """
+        while True:
+            try:
+                return self._interpreter.run(self._read_line)
+            except KeyboardInterrupt:
+                self._pasted.clear()
+                say("")
+
+    def _read_line(self) -> bytes | None:
+        while not self._pasted:
+            try:
+                self._pasted += self._edit().splitlines()
+            except EOFError:
+                return None
+            except KeyboardInterrupt:
+                if self._session.is_subscribed:
+                    raise
+                if not self._editor.default_buffer.text:
+                    return None
+        return bytes_of(self._pasted.popleft())
+
+    def _edit(self) -> str:
+        completer = _Words(self._interpreter.manual)
+        with patch_stdout() if self._session.is_subscribed else contextlib.nullcontext():
+            return self._editor.prompt(lambda: printable(self._session.prompt), completer=completer)
+
+    def _hint(self) -> str:
+        line = self._editor.default_buffer.text
+        if get_app().is_done:
+            return ""
+        if not line:
+            return _READING if self._session.is_subscribed else ""
+        hint = printable(self._interpreter.manual.hint(_words_of(line)))
+        return hint if line.endswith(" ") else f" {hint}"
+
+
+class _Words(Completer):
+    """Completes commands, subcommands and tokens, in lower case unless the word begins in upper case."""
+
+    def __init__(self, manual: Manual) -> None:
+        self._manual = manual
+
+    def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterator[Completion]:
+        before, _, begun = document.text_before_cursor.rpartition(" ")
+        for word in self._manual.next_words(_words_of(before)):
+            if word.startswith(begun.upper()):
+                yield Completion(word.lower() if begun.islower() else word, -len(begun))
+
+
+def _words_of(line: str) -> list[str]:
+    """The words of a line that is being typed, in which the last quote may still be open."""
+    for closing in (b"", b'"', b"'"):
+        with contextlib.suppress(UnbalancedQuotes):
+            return list(map(text_of, split_words(bytes_of(line) + closing)))
+    return []

@@ -1,0 +1,220 @@
+"""Sends requests and prints their replies. Signs in, follows redirections, and tracks the prompt."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import count
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.cli.client.connection import Connection, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.formats import is_report
+from pyredis_cluster.cli.client.output import Output, bytes_of, complain, say, text_of
+from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.protocol.command_stream import encode_request
+
+if TYPE_CHECKING:
+    from pyredis_cluster.admin.tls import TlsOptions
+
+_REDIRECTION: Final = re.compile(rb"(MOVED|ASK) (\d+) (\S*):(\d+)")
+_MAX_REDIRECTIONS: Final = 16
+"""Nodes that disagree about a slot may send a client back and forth. Then the last redirection is printed."""
+_SUBSCRIBING: Final = frozenset({b"subscribe", b"psubscribe", b"ssubscribe"})
+_UNSUBSCRIBING: Final = frozenset({b"unsubscribe", b"punsubscribe", b"sunsubscribe"})
+_EVENTS: Final = _SUBSCRIBING | _UNSUBSCRIBING | {b"message", b"pmessage", b"smessage"}
+
+
+class RefusedError(Exception):
+    """The server has replied with an error that ends the program. The message is the line to print."""
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The options that hold for every connection and request."""
+
+    user: str | None = None
+    password: str | None = None
+    tls: TlsOptions | None = None
+    uses_resp3: bool = False
+    follows_redirections: bool = False
+    interval_s: float = 0
+    """The pause after each request."""
+
+
+class Session:
+    """The connection to one server at a time. It is made when it is needed, and again after it was lost."""
+
+    def __init__(self, endpoint: Endpoint, database: int, settings: Settings, output: Output) -> None:
+        self.endpoint = endpoint
+        self.settings = settings
+        self.output = output
+        self.shows_redirections = False
+        self.ends_at_errors = False
+        """Whether an error reply raises RefusedError instead of being printed."""
+        self.is_subscribed = False
+        self._connection: Connection | None = None
+        self._wanted_database = database
+        self._database = 0
+        self._database_before_multi: int | None = None
+        """None outside of a transaction."""
+
+    @property
+    def prompt(self) -> str:
+        """The prompt: the address, the database unless it is 0, and the mode of the connection."""
+        if self._connection is None:
+            return "not connected> "
+        host, port, path = self.endpoint.host, self.endpoint.port, self.endpoint.path
+        parts = [f"redis {path}" if path else f"[{host}]:{port}" if ":" in host else f"{host}:{port}"]
+        parts += [f"[{self._database}]"] if self._database else []
+        parts += ["(TX)"] if self._database_before_multi is not None else []
+        parts += ["(subscribed mode)"] if self.is_subscribed else []
+        return "".join(parts) + "> "
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether there is a connection on which a request would get its usual reply."""
+        return self._connection is not None and self._database_before_multi is None and not self.is_subscribed
+
+    @property
+    def connection(self) -> Connection:
+        """The connection, which is made if there is none. Raises NoConnectionError."""
+        if self._connection is None:
+            self._connection = Connection(self.endpoint, self.settings.tls)
+            self._sign_in()
+        return self._connection
+
+    def connect(self, endpoint: Endpoint | None = None) -> Connection:
+        """Make a new connection, to `endpoint` or to the same server as before. Raises NoConnectionError."""
+        self.close()
+        self.endpoint = endpoint or self.endpoint
+        return self.connection
+
+    def close(self) -> None:
+        """Close the connection, if there is one."""
+        if self._connection is not None:
+            self._connection.close()
+        self._connection = None
+        self._forget_modes()
+
+    def ask(self, *request: bytes) -> Reply:
+        """Send a request and return its reply without printing it. Raises NoConnectionError."""
+        self.connection.send(encode_request(*request))
+        while (reply := self.connection.reply()).kind is Kind.PUSH:
+            self.output.show_push(reply)
+        return reply
+
+    def run(self, request: Sequence[bytes], times: int = 1) -> None:
+        """Send a request `times` times, or without end if that is negative, and print the replies.
+
+        After MONITOR, only an exception ends the call. Raises NoConnectionError and RefusedError.
+        """
+        for _ in count() if times < 0 else range(times):
+            reply = self._final_reply(request)
+            if reply is None:
+                return
+            if reply.is_error and self.ends_at_errors:
+                raise RefusedError(text_of(reply.text))
+            self.output.show(reply, is_report=is_report(request))
+            self._note(request, reply)
+            while request[0].lower() == b"monitor" and not reply.is_error:
+                self.show_message()
+            time.sleep(self.settings.interval_s)
+
+    def show_message(self) -> None:
+        """Wait for a message of a subscription or of MONITOR, and print it. Raises NoConnectionError."""
+        self.output.show(self.connection.reply())
+
+    def _sign_in(self) -> None:
+        """Send AUTH, SELECT and HELLO as far as they are needed, and as long as the server accepts them."""
+        user, password = self.settings.user, self.settings.password
+        if password is not None:
+            login = [bytes_of(word) for word in (user, password) if word]
+            if not self._is_accepted("AUTH", b"AUTH", *login):
+                return
+        if self._select() and self.settings.uses_resp3:
+            self._is_accepted("HELLO 3", b"HELLO", b"3")
+
+    def _select(self) -> bool:
+        wanted = self._wanted_database
+        if wanted == self._database or self._is_accepted(f"SELECT {wanted}", b"SELECT", b"%d" % wanted):
+            self._database = wanted
+        return self._database == wanted
+
+    def _is_accepted(self, name: str, *request: bytes) -> bool:
+        reply = self.ask(*request)
+        if reply.is_error:
+            complain(f"{name} failed: {text_of(reply.text)}")
+        return not reply.is_error
+
+    def _final_reply(self, request: Sequence[bytes]) -> Reply | None:
+        """The reply after all redirections. None if the server has shut down, as the request demanded."""
+        self.connection.send(encode_request(*request))
+        try:
+            reply = self._reply_to(request)
+        except NoConnectionError:
+            if request[0].lower() != b"shutdown":
+                raise
+            self.close()
+            return None
+        for _ in range(_MAX_REDIRECTIONS if self.settings.follows_redirections else 0):
+            redirection = _REDIRECTION.fullmatch(reply.text) if reply.is_error else None
+            if redirection is None:
+                break
+            self._redirect(*redirection.groups())
+            self.connection.send(encode_request(*request))
+            reply = self._reply_to(request)
+        return reply
+
+    def _redirect(self, kind: bytes, slot: bytes, host: bytes, port: bytes) -> None:
+        # The host is empty if the node does not know the address at which clients reach the other one.
+        target = Endpoint(text_of(host) or self.endpoint.host, int(port))
+        if self.shows_redirections:
+            say(f"-> Redirected to slot [{int(slot)}] located at {target.host}:{target.port}")
+        self.connect(target)
+        if kind == b"ASK":
+            self._is_accepted("ASKING", b"ASKING")
+
+    def _reply_to(self, request: Sequence[bytes]) -> Reply:
+        """The last reply that belongs to the request. Messages and confirmations before it are printed."""
+        name = request[0].lower()
+        confirmations = max(len(request) - 1, 1) if name in _SUBSCRIBING | _UNSUBSCRIBING else 0
+        while True:
+            reply = self.connection.reply()
+            if not (confirmations or self.is_subscribed):
+                if reply.kind is not Kind.PUSH:
+                    return reply
+                self.output.show_push(reply)
+                continue
+            event = reply.items[0].text if len(reply.items) > 2 else b""
+            if event == name and confirmations:
+                self.is_subscribed |= name in _SUBSCRIBING
+                confirmations -= 1
+                if not confirmations:
+                    return reply
+            elif event not in _EVENTS and reply.kind is not Kind.PUSH:
+                return reply
+            self.output.show(reply)
+
+    def _note(self, request: Sequence[bytes], reply: Reply) -> None:
+        """Keep track of the database and of transactions."""
+        name, before = request[0].lower(), self._database_before_multi
+        if before is not None and (name == b"exec" or (name == b"discard" and not reply.is_error)):
+            if reply.kind is not Kind.ARRAY:  # no queued SELECT has run
+                self._database = self._wanted_database = before
+            self._database_before_multi = None
+        elif reply.is_error:
+            return
+        elif name == b"select" and request[1].isdigit():
+            self._database = self._wanted_database = int(request[1])
+        elif name == b"auth":
+            self._select()
+        elif name == b"multi":
+            self._database_before_multi = self._database
+        elif name == b"reset":
+            self._wanted_database = 0
+            self._forget_modes()
+
+    def _forget_modes(self) -> None:
+        self._database, self._database_before_multi, self.is_subscribed = 0, None, False
