@@ -42,6 +42,8 @@ _MOST_LEFT = 10_000
 
 Until then, each of these clients still takes some kilobytes of memory.
 """
+_MOST_ENDED = 50
+"""The same for servers that have ended and were replaced. Each takes some 200 kB, and its data."""
 _MANY_CHANGES = 1000
 _BUSY_INTERVAL_MS = 15
 """The interval of the timer that runs garbage collections under a heavy write load.
@@ -59,6 +61,7 @@ class ShortCollections:
         self._started_ns = 0
         self._exempt: weakref.WeakSet[object] = weakref.WeakSet()
         """The exempted connections that are still in memory."""
+        self._attended = 0
         self._timed_ns = 0
         """The total time spent in timer-driven garbage collections since the timer last ran a full one."""
 
@@ -76,6 +79,10 @@ class ShortCollections:
         """
         if not CAN_FREEZE:
             return
+        self._attended += 1
+        if self._servers and self._attended >= len(self._servers) + _MOST_ENDED:
+            self._attended = len(self._servers)
+            self._loop.call_soon(self._collect_all)
         server.loading.tunes_gc = True
         server.state.keyspace.chores = SlicedChores(server, self._exempt_all)
         server.cron.every(0, _ChangeWatch(server, self._collect_new).check)

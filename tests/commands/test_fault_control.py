@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import mmap
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import redis
 
-from pyredis_cluster import Cluster, Server
+from pyredis_cluster import Cluster, SentinelGroup, Server
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient, encode, parse
 
@@ -144,12 +146,23 @@ class TestMigrate:
         assert b" 0-5460\n" in control.call("CLUSTER", "NODES")
 
 
+@pytest.mark.long
 def test_events_tell_a_failover(ports: list[int], control: RawClient) -> None:
     control.call("FAULT", "NODE", ports[1], "KILL")
     control.call("FAULT", "WAIT")
     story = [each.value.decode().split("s ", 1)[1] for each in parse(control.call("FAULT", "EVENTS")).items]
     assert story[0] == f"127.0.0.1:{ports[1]} is killed"
     assert any(line.startswith(f"127.0.0.1:{ports[4]} is a primary, epoch") for line in story)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("version", [{}, {"valkey_version": "9.1"}], ids=["redis", "valkey"])
+def test_wait_outlasts_a_failover_by_sentinels(version: dict[str, str]) -> None:
+    with SentinelGroup(config=ALLOWED, down_after_ms=200, **version) as group:
+        with RawClient(group.replicas[0].port) as control:
+            control.call("FAULT", "NODE", port := group.primary.port, "KILL")
+            assert control.call("FAULT", "WAIT") == OK
+        assert group.primary.port != port
 
 
 def test_nothing_waits_inside_a_transaction(control: RawClient) -> None:
@@ -203,6 +216,17 @@ class TestOtherNodesOfUp:
             assert control.call("FAULT", "RESET") == OK
             assert control.call("FAULT", "WAIT", 0) == OK
             assert [role(port) for port in ports[:3]] == [b"master", b"slave", b"slave"]
+
+    @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+    def test_servers_that_were_reset_are_freed(self, tmp_path: Path) -> None:
+        with up_with_faults(tmp_path) as (process, ports), RawClient(ports[0]) as control:
+            pages = []
+            for _ in range(3):
+                for _ in range(20):
+                    control.call("FAULT", "NODE", ports[1], "KILL")
+                    assert control.call("FAULT", "RESET") == OK
+                pages.append(int(Path(f"/proc/{process.process.pid}/statm").read_text().split()[1]))
+            assert (pages[2] - pages[0]) * mmap.PAGESIZE < 20 << 20  # 40 sets of servers take 44 MB
 
     def test_a_replaced_node_comes_back(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path, "--maint-notifications", "yes") as (_, ports):

@@ -193,7 +193,8 @@ def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
         number = integer_between(value, 1, INT64_MAX, _ID_NOT_POSITIVE)
         return lambda session: session.id == number
     if option == b"TYPE":
-        return _type_filter(value)
+        has_type = _type_filter(value)
+        return lambda session: has_type(session) and not _waits_in_fault(session)
     if option == b"ADDR":
         return _address_filter(value)
     if option == b"LADDR":
@@ -204,6 +205,11 @@ def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
             raise CommandError(b"ERR No such user '%b'" % value.partition(b"\0")[0])
         return lambda session: session.user is user
     raise SYNTAX_ERROR
+
+
+def _waits_in_fault(session: Session) -> bool:
+    """Whether a client waits for FAULT. It is spared when sentinels disconnect all clients in a failover."""
+    return session.blocked is not None and session.blocked.entry.command.name.lower().startswith("fault|")
 
 
 def _address_filter(address: bytes) -> ClientFilter:
