@@ -17,6 +17,7 @@ FIELDS: Final = (
 )
 """The names that a template may have in braces. The standard variable for `url` is `REDIS_URL`, and so on."""
 
+_STANDARD: Final = {f"REDIS_{name.upper()}": name for name in FIELDS}
 _FIELD: Final = re.compile(r"\{([a-z_]+)\}")
 _ASSIGNMENT: Final = re.compile(r"([^=\s]+)\s*=\s*(.*)", re.DOTALL)
 
@@ -60,7 +61,7 @@ class Endpoints:
 
         Standard variables without a value are removed, because an inherited one belongs to other servers.
         """
-        standard = {f"REDIS_{name.upper()}": value for name, value in self.fields().items()}
+        standard = self.variables({variable: f"{{{name}}}" for variable, name in _STANDARD.items()})
         kept = {name: value for name, value in inherited.items() if name not in standard}
         return kept | {name: value for name, value in standard.items() if value} | self.variables(templates)
 
@@ -68,11 +69,15 @@ class Endpoints:
 def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
     """The template of each variable, from texts such as `CACHE={url}/1`.
 
+    A name alone stands for the URL, or for its own field if it is a standard variable, such as `REDIS_PORT`.
+
     Raises ValueError for a text of another form, and for a name in braces that is not in `FIELDS`.
     """
     templates = {}
     for text in assignments:
-        found = _ASSIGNMENT.fullmatch(text)
+        found = _ASSIGNMENT.fullmatch(
+            f"{text}={{{_STANDARD.get(text, 'url')}}}" if text.isidentifier() else text
+        )
         if found is None:
             raise ValueError(f"{text!r} is not NAME=TEMPLATE, such as CACHE={{url}}")
         for name in _FIELD.findall(found[2]):

@@ -8,7 +8,7 @@
 
 The servers run in a thread of their own, so a test may have any event loop or none. When a test ends, its
 servers are reset for the next test with the same options, which takes milliseconds. The report of a failed
-test has the events and logs of its servers.
+test has the events and logs of its servers. `ini.py` has the options for the whole session.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
 
 import pytest
+
+from pyredis_cluster.testing.ini import FIXTURES, add_ini_options, options_of
 
 if TYPE_CHECKING:
     # At run time, the server modules are imported only when a test uses one of the fixtures, because most
@@ -39,18 +41,61 @@ _MARKERS = {
 }
 _LENT = "_pyredis_cluster_lent"
 """The attribute of a test that lists its servers. pytest 6 has no `stash`."""
+_APPLICATION = "pyredis_cluster_application"
+"""The name under which `ApplicationServers` is registered as a plugin, if an ini option asks for it."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Declare the ini options of this plugin."""
+    add_ini_options(parser)
+
+
+@pytest.hookimpl(hookwrapper=True)  # A wrapper runs before pytest-django, which imports the settings.
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None, Any, None]:
+    """Start the servers of the application, before any conftest.py or module of it is imported."""
+    _start_application_servers(early_config)
+    yield
+
+
+def _start_application_servers(config: pytest.Config) -> None:
+    """Start servers for each ini option such as `redis_server_env`. Raises pytest.UsageError."""
+    wanted = [fixture for fixture in FIXTURES if config.getini(f"{fixture}_env")]
+    if not wanted or config.pluginmanager.has_plugin(_APPLICATION):
+        return
+    import pyredis_cluster
+    from pyredis_cluster.server.errors import StartError
+    from pyredis_cluster.testing.application import ApplicationServers
+    from pyredis_cluster.testing.environment import parse_templates
+
+    application = ApplicationServers()
+    config.add_cleanup(application.close)
+    config.pluginmanager.register(application, _APPLICATION)
+    kinds = (pyredis_cluster.Server, pyredis_cluster.Cluster, pyredis_cluster.SentinelGroup)
+    for fixture, kind in zip(FIXTURES, kinds, strict=True):
+        try:
+            if fixture in wanted:
+                templates = parse_templates(config.getini(f"{fixture}_env"))
+                application.start(kind, _checked(kind, options_of(config, fixture, {})), templates)
+        except (ValueError, TypeError, StartError) as error:
+            raise pytest.UsageError(f"{fixture}_env: {error}") from None
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers of this plugin, such as `redis_cluster`."""
     for name, meaning in _MARKERS.items():
         config.addinivalue_line("markers", f"{name}(**options): {meaning}")
+    # If only a conftest.py names this plugin, pytest has not called it earlier.
+    _start_application_servers(config)
 
 
 @pytest.fixture(scope="session")
-def _redis_pool() -> Iterator[Pool]:
+def _redis_pool(pytestconfig: pytest.Config) -> Iterator[Pool]:
     from pyredis_cluster.testing.pool import Pool
 
+    application = pytestconfig.pluginmanager.get_plugin(_APPLICATION)
+    if application is not None:
+        yield application.pool
+        return
     pool = Pool()
     yield pool
     pool.close()
@@ -147,20 +192,23 @@ def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: s
 
 
 def _options(request: pytest.FixtureRequest, kind: type[Any], marker: str) -> dict[str, Any]:
-    """The options in the marker of a test, or else in that of its class or module.
+    """The options in the marker of a test, or else of its class or module, added to those of the ini file.
 
     Raises ValueError for an option that the class `kind` does not have.
     """
     closest = request.node.get_closest_marker(marker)
-    if closest is None:
-        return {}
-    if closest.args:
+    if closest is not None and closest.args:
         raise ValueError("the marker takes options by name only")
-    known = inspect.signature(kind).parameters
-    unknown = [name for name in closest.kwargs if name not in known]
+    return _checked(kind, options_of(request.config, marker, closest.kwargs if closest is not None else {}))
+
+
+def _checked(kind: type[Any], options: dict[str, Any]) -> dict[str, Any]:
+    """Return `options`. Raises ValueError for one that the class `kind` does not have."""
+    known = inspect.signature(kind).parameters if options else ()
+    unknown = [name for name in options if name not in known]
     if unknown:
         raise ValueError(f"there is no option {unknown[0]!r}, but {', '.join(known)}")
-    return dict(closest.kwargs)
+    return options
 
 
 @pytest.hookimpl(hookwrapper=True)  # `wrapper=True` would break every run with pluggy before 1.1.
@@ -169,6 +217,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     outcome = yield
     if outcome.excinfo is None and (report := outcome.get_result()).failed:
         lent, fixtures = vars(item).get(_LENT, []), getattr(item, "funcargs", {})
+        if (application := item.config.pluginmanager.get_plugin(_APPLICATION)) is not None:
+            lent = [*lent, *[(servers, application.pool.thread) for servers in application.servers]]
         if lent or "pyredis_cluster.testing.hosted" in sys.modules:
             from pyredis_cluster.testing.report import sections
 

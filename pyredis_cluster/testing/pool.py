@@ -42,6 +42,15 @@ class Pool:
     def __init__(self, thread: LoopThread = SHARED) -> None:
         self.thread = thread
         self._idle: list[tuple[str, Lendable]] = []
+        self._pinned: dict[str, Lendable] = {}
+
+    def pin(self, kind: Callable[..., _LendableT], options: Mapping[str, Any]) -> _LendableT:
+        """Start servers that run until `close`. `lend` then yields them for these options, without a reset.
+
+        Errors from creating or starting the servers are propagated.
+        """
+        servers = self._pinned[_key(kind, options)] = self._start(kind, options)
+        return servers
 
     @contextlib.contextmanager
     def lend(self, kind: Callable[..., _LendableT], options: Mapping[str, Any]) -> Iterator[_LendableT]:
@@ -49,19 +58,32 @@ class Pool:
 
         Errors from creating or starting the servers are propagated.
         """
-        key = f"{kind!r} {sorted(options.items())!r}"
-        servers: Any = self._again(key)
+        key = _key(kind, options)
+        servers: Any = self._pinned.get(key)
+        if servers is not None:
+            yield servers
+            return
+        servers = self._again(key)
         if servers is None:
             self._keep(_MOST_IDLE)
-            servers = kind(**options)
-            self.thread.start(servers)
-            if isinstance(servers, Hosted):
-                self.thread.call(servers.surroundings.timeline.begin)  # as a reset does
+            servers = self._start(kind, options)
         try:
             yield servers
         finally:
             self._keep(_MOST_IDLE - 1, _MOST_IDLE_NODES - _size(servers))
             self._idle.append((key, servers))
+
+    def _start(self, kind: Callable[..., _LendableT], options: Mapping[str, Any]) -> _LendableT:
+        servers = kind(**options)
+        self.thread.start(servers)
+        if isinstance(servers, Hosted):
+            self.thread.call(servers.surroundings.timeline.begin)  # as a reset does
+        return servers
+
+    def reset(self, servers: Lendable) -> None:
+        """Return servers to the state after their start. Errors are propagated."""
+        if not (isinstance(servers, Server) and self.thread.visit(servers.reset_at_once)):
+            self.thread.run(servers.reset())
 
     def _again(self, key: str) -> Lendable | None:
         """Reset and return unused servers of this kind and with these options; None if there are none.
@@ -73,8 +95,7 @@ class Pool:
                 continue
             servers = self._idle.pop(at)[1]
             try:
-                if not (isinstance(servers, Server) and self.thread.visit(servers.reset_at_once)):
-                    self.thread.run(servers.reset())
+                self.reset(servers)
             except Exception:
                 # The previous test left the servers in a state that cannot be reset. New ones are started
                 # instead.
@@ -94,6 +115,12 @@ class Pool:
     def close(self) -> None:
         """Stop all servers. Call this only when no test uses any."""
         self._keep(0)
+        while self._pinned:
+            self.thread.stop(self._pinned.popitem()[1])
+
+
+def _key(kind: object, options: Mapping[str, Any]) -> str:
+    return f"{kind!r} {sorted(options.items())!r}"
 
 
 def _size(servers: Lendable) -> int:

@@ -1,0 +1,86 @@
+"""The ini options of the pytest plugin: defaults for the fixtures, and the variables for an application."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    import pytest
+
+FIXTURES: Final = ("redis_server", "redis_cluster", "redis_sentinel")
+_VERSIONS: Final = ("redis_version", "valkey_version")
+
+
+def add_ini_options(parser: pytest.Parser) -> None:
+    """Declare the options."""
+    for fixture in FIXTURES:
+        parser.addini(
+            f"{fixture}_env",
+            f"environment variables that lead to the servers of {fixture}, which then run for the whole"
+            " session: on each line NAME, or NAME=TEMPLATE with fields such as {url}, {host} and {port}",
+            "linelist",
+        )
+        parser.addini(
+            f"{fixture}_options", f"defaults for the marker {fixture}: on each line NAME=VALUE", "linelist"
+        )
+    parser.addini(
+        "redis_config", "directives for the servers of all fixtures: on each line NAME VALUE", "linelist"
+    )
+    parser.addini("redis_version", "the version of Redis that the fixtures emulate")
+    parser.addini("valkey_version", "the version of Valkey that the fixtures emulate")
+
+
+def options_of(config: pytest.Config, fixture: str, marked: Mapping[str, Any]) -> dict[str, Any]:
+    """The options for the servers of a fixture: the ini file's, overridden by those of a marker.
+
+    Raises ValueError for a line that cannot be read.
+    """
+    options: dict[str, Any] = {name: str(config.getini(name)) for name in _VERSIONS if config.getini(name)}
+    if directives := _directives(config.getini("redis_config")):
+        options["config"] = directives
+    for line in config.getini(f"{fixture}_options"):
+        name, equals, value = line.partition("=")
+        if not equals:
+            raise ValueError(f"{fixture}_options: {line!r} is not NAME=VALUE")
+        options = _overridden(options, {name.strip(): _value(name.strip(), value.strip())})
+    return _overridden(options, marked)
+
+
+def _overridden(options: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    """Directives are merged. A version replaces the earlier one, even that of the other product."""
+    directives = changes.get("config") or {}
+    names = {name.replace("-", "_") for name in (*changes, *directives)}
+    result = {
+        name: value for name, value in options.items() if name not in _VERSIONS or names.isdisjoint(_VERSIONS)
+    }
+    result |= changes
+    if "config" in options:
+        result["config"] = {**options["config"], **directives}
+    return result
+
+
+def _directives(lines: list[str]) -> dict[str, str | list[str]]:
+    """The directives in lines such as those of redis.conf; a list for one that has several lines."""
+    from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+
+    values: dict[str, list[str]] = {}
+    for line in lines:
+        try:
+            name, *words = [word.decode("utf-8", "surrogateescape") for word in split_words(line.encode())]
+        except UnbalancedQuotes:
+            raise ValueError(f"redis_config: {line!r} has unbalanced quotes") from None
+        values.setdefault(name, []).append(words[0] if len(words) == 1 else line.removeprefix(name).strip())
+    return {name: each[0] if len(each) == 1 else each for name, each in values.items()}
+
+
+def _value(name: str, text: str) -> Any:
+    """The value of an option: a Python literal, `true` or `false`, or else the text itself."""
+    if text in ("true", "false"):
+        return text == "true"
+    try:
+        value = ast.literal_eval(text)
+    except (ValueError, SyntaxError):
+        return text
+    return str(value) if name in _VERSIONS else value
