@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -14,7 +15,16 @@ from pyredis_cluster.cli.cluster_runner import (
     tls_options,
     user_option,
 )
-from pyredis_cluster.cli.up.arguments import AUTO, FIRST_PORT, WITH_DIRECTIVES, node_options, wanted_nodes
+from pyredis_cluster.cli.printable import printable
+from pyredis_cluster.cli.up.arguments import (
+    AUTO,
+    FIRST_PORT,
+    WITH_DIRECTIVES,
+    check_options,
+    node_options,
+    wanted_nodes,
+)
+from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
@@ -25,19 +35,70 @@ def program() -> None:
     """A Redis server and cluster. Without a subcommand this program takes the options of redis-server."""
 
 
-@program.command(context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]")
+class _KeepsWords(click.Command):
+    """A subcommand whose function gets all its arguments, as they were given, in its argument `words`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.params["words"] = list(args)
+        return super().parse_args(ctx, args)
+
+
+@program.command(
+    cls=_KeepsWords, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
+)
 @node_options(default_port=str(FIRST_PORT))
 @click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when all are ready.")
+@click.option(
+    "--detach", is_flag=True, help="Return when all are ready, and leave them running until `down`."
+)
+@click.option(
+    "--name",
+    default="",
+    metavar="NAME",
+    help="With --detach: a name by which `down` and `status` find the cluster from any directory.",
+)
+@click.option("--in-background", is_flag=True, hidden=True)
 @click.pass_context
-def up(context: click.Context, /, is_json: bool, **_: object) -> int:
-    """Run a whole cluster until Ctrl-C.
+def up(
+    context: click.Context,
+    /,
+    words: list[str],
+    is_json: bool,
+    detach: bool,
+    name: str,
+    in_background: bool,
+    **options: object,
+) -> int:
+    """Run a whole cluster until Ctrl-C, or with --detach until `down`.
 
     Any directive of redis.conf may be given for all nodes: --cluster-node-timeout 500, --requirepass secret.
     """
-    from pyredis_cluster.cli.up.run import bring_up
+    if name and not detach:
+        raise click.UsageError("--name needs --detach.")
+    if detach and not in_background:
+        from pyredis_cluster.cli.up import detaching
+
+        check_options(context)
+        summary = json.dumps([options, context.args], sort_keys=True)
+        return detaching.detach(["up", "--in-background", *words], summary, name, as_json=is_json)
+    from pyredis_cluster.cli.up.run import bring_up, bring_up_detached
 
     with wanted_nodes(context) as wanted:
+        if in_background:
+            return bring_up_detached(wanted, name)
         return bring_up(wanted.options, as_json=is_json, processes=wanted.processes, given=wanted.given)
+
+
+@program.command()
+@click.argument("name", default="", metavar="[NAME]")
+def down(name: str) -> int:
+    """End the cluster that `up --detach` has started from this directory, or the one with that --name.
+
+    With --dir, it saves its data first. If there is no such cluster, the exit code is 0, too.
+    """
+    from pyredis_cluster.cli.up import detaching
+
+    return detaching.down(name)
 
 
 class _WithCommand(click.Command):
@@ -84,7 +145,7 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
 
 
 @program.command()
-@click.argument("address", nargs=-1, metavar="[HOST:PORT]")
+@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]")
 @click.option("--watch", is_flag=True, help="Update the output until q or Ctrl-C.")
 @click.option(
     "--interval",
@@ -111,20 +172,21 @@ def status(
 ) -> int:
     """Show the nodes of a cluster, their slots, and how far replicas are behind.
 
-    The address may be that of any node; the default is 127.0.0.1:7000. The exit code is 1 if there are
-    problems.
+    The address or redis:// URL may be that of any node. NAME is that of `up --detach`. The default is the
+    detached cluster of this directory, or else 127.0.0.1:7000. The exit code is 1 if there are problems.
     """
-    from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials
+    from pyredis_cluster.cli.finding import find_node
     from pyredis_cluster.cli.status import show
     from pyredis_cluster.cli.status import watch as watch_status
 
     try:
-        asked = address_of(address or (f"127.0.0.1:{FIRST_PORT}",))
+        asked, credentials = find_node(
+            address, Credentials(user, ask_password() if askpass else password, tls)
+        )
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
-    credentials = Credentials(user, ask_password() if askpass else password, tls)
     if watch:
         return watch_status(asked, credentials, interval_s=interval, is_json=is_json)
     return show(asked, credentials, is_json=is_json)
@@ -142,6 +204,9 @@ def run_subcommand(words: Sequence[str]) -> int:
     except click.ClickException as error:
         error.show()
         return error.exit_code
+    except UpError as error:
+        click.echo(printable(str(error)), err=True)
+        return 1
     except click.Abort:
         return 1
     return code if isinstance(code, int) else 0

@@ -62,7 +62,7 @@ def running_servers() -> Iterator[tuple[int, list[str]]]:
             names = [os.path.basename(word) for word in words[:2]]
             if _PROGRAM in names:
                 yield int(directory.name), words[names.index(_PROGRAM) + 1 :]
-            elif words[1:3] == ["-m", _NODE_MODULE]:
+            elif _NODE_MODULE in words[2:4]:
                 yield int(directory.name), []
 
 

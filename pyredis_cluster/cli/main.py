@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 from pyredis_cluster.cli.exit_codes import INTERRUPTED
 
-SUBCOMMANDS = frozenset({"up", "run", "status", "cluster", "cli"})
+SUBCOMMANDS = frozenset({"up", "down", "run", "status", "cluster", "cli"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
 
 
@@ -30,6 +30,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
             from pyredis_cluster.cli.commands import run_subcommand
 
             return run_subcommand(words)
+        if words and words[0].isalpha() and not os.path.exists(words[0]):
+            from pyredis_cluster.cli.texts import unknown_subcommand
+
+            print(unknown_subcommand(words[0], SUBCOMMANDS), file=sys.stderr)
+            return 1
         # Disable garbage collection during the imports, where it takes time and frees nothing. It is enabled
         # again when the server starts.
         gc.disable()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Collection
 
 from pyredis_cluster.version import DEFAULT, RELEASES, Version, __version__, product_of
 
@@ -12,6 +13,19 @@ def version_line(of: Version) -> str:
     return (
         f"{product_of(of)} server v={RELEASES[of]} sha=00000000:0 malloc=libc "
         f"bits={64 if sys.maxsize > 1 << 32 else 32} build=pyredis-cluster-{__version__}"
+    )
+
+
+def unknown_subcommand(word: str, subcommands: Collection[str]) -> str:
+    """The message for a first argument that is neither one of `subcommands` nor a file."""
+    from difflib import get_close_matches
+
+    meanings = {name: name for name in subcommands} | {"start": "up", "stop": "down", "help": "--help"}
+    similar = get_close_matches(word.lower(), meanings, n=1, cutoff=0.5)
+    hint = f"Did you mean `pyredis-cluster {meanings[similar[0]]}`? " if similar else ""
+    return (
+        f"There is no subcommand or configuration file `{word}`.\n"
+        f"{hint}The subcommands are {', '.join(sorted(subcommands))}."
     )
 
 
@@ -25,6 +39,7 @@ Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]
        pyredis-cluster --check-system
        pyredis-cluster /path/to/sentinel.conf --sentinel
        pyredis-cluster up --help
+       pyredis-cluster down --help
        pyredis-cluster run --help
        pyredis-cluster status --help
        pyredis-cluster cluster --help

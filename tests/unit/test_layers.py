@@ -63,7 +63,7 @@ COMMAND_ROOMS = (
 CLI_ROOMS = (
     ("health", "main"),
     ("commands",),
-    ("client", "run"),
+    ("client", "finding", "run"),
     ("cluster_subcommands", "status", "up"),
     ("cluster_runner", "redis_server"),
     ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
@@ -85,7 +85,7 @@ CLIENT_ROOMS = (
 
 UP_ROOMS = (
     ("arguments", "run"),
-    ("hosting",),
+    ("detaching", "hosting"),
     ("processes",),
     ("launch",),
     ("node",),
@@ -93,7 +93,7 @@ UP_ROOMS = (
     ("resetting",),
     ("apart", "logs", "member", "obstacles", "report", "sentinels"),
     ("data", "free_ports", "options"),
-    ("files", "login"),
+    ("files", "home", "login"),
     ("shape",),
 )
 """The modules of `cli/up/`, in the same way."""

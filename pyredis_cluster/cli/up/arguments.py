@@ -121,7 +121,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
     With `for_tests`, FAULT is allowed, and free ports are chosen at random. Raises click.ClickException.
     """
     values = context.params
-    given = {name for name in values if context.get_parameter_source(name) is ParameterSource.COMMANDLINE}
+    given = _given(context)
     shape = _shape(values, given)
     directives = _directives(context)
     with contextlib.ExitStack() as held:
@@ -140,6 +140,20 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             allows_faults=for_tests,
         )
         yield Wanted(options, values["processes"], given & {"bind", "config_file", "announce"})
+
+
+def check_options(context: click.Context) -> None:
+    """Raise click.UsageError for options that are wrong whatever the ports and directories are."""
+    _shape(context.params, _given(context))
+    _directives(context)
+    _announced(context.params["announce"])
+
+
+def _given(context: click.Context) -> set[str]:
+    """The names of the options that the command line has set."""
+    return {
+        name for name in context.params if context.get_parameter_source(name) is ParameterSource.COMMANDLINE
+    }
 
 
 def _shape(values: dict[str, Any], given: set[str]) -> Shape:

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import IO, Any, NamedTuple, NoReturn
 
 CAN_FORK = sys.platform == "linux"
@@ -59,8 +60,11 @@ def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launc
     return launched
 
 
-def _spawn(name: str) -> Launched:
-    # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
+def start_apart(module: str, arguments: Sequence[str], **streams: Any) -> subprocess.Popen[bytes]:
+    """Run a module in a new process, which neither Ctrl-C nor the end of the terminal reaches.
+
+    `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. Raises OSError.
+    """
     apart: dict[str, Any] = {"start_new_session": True}
     python = sys.executable
     if sys.platform == "win32":
@@ -68,15 +72,18 @@ def _spawn(name: str) -> Launched:
         # `multiprocessing` avoids it in the same way.
         python = getattr(sys, "_base_executable", python)
         apart = {
-            "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP,
+            "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP | subprocess.CREATE_NO_WINDOW,
             "env": {**os.environ, "__PYVENV_LAUNCHER__": sys.executable},
         }
-    process = subprocess.Popen(
-        [python, "-m", "pyredis_cluster.cli.up.node", name],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        bufsize=0,
-        **apart,
+    # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
+    safe_path = [] if Path(__file__).resolve().parents[3] == Path.cwd() else ["-P"]
+    return subprocess.Popen([python, *safe_path, "-m", module, *arguments], bufsize=0, **streams, **apart)
+
+
+def _spawn(name: str) -> Launched:
+    # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
+    process = start_apart(
+        "pyredis_cluster.cli.up.node", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     )
     assert process.stdin is not None
     assert process.stdout is not None

@@ -194,7 +194,18 @@ def _with_absolute_path(line: bytes) -> bytes:
 
 
 def _similar(name: str) -> str:
-    options = ("primaries", "replicas", "sentinels", "standalone", "processes", "announce", "config", "json")
+    options = (
+        "primaries",
+        "replicas",
+        "sentinels",
+        "standalone",
+        "processes",
+        "announce",
+        "config",
+        "json",
+        "detach",
+        "env",
+    )
     similar = similar_name(name, options)
     return f" Did you mean --{similar}?" if similar else ""
 

@@ -150,12 +150,17 @@ def _login(reports: Iterable[NodeReport]) -> Login:
     return next((Login(each.user, each.password) for each in reports if each.role != SENTINEL), Login())
 
 
-def table(options: UpOptions, reports: Sequence[NodeReport], notes: Sequence[str] = ()) -> str:
-    """The text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`."""
+def table(
+    options: UpOptions, reports: Sequence[NodeReport], notes: Sequence[str] = (), *, end: str = "Ctrl-C"
+) -> str:
+    """The text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
+
+    `end` says what ends the nodes.
+    """
     shows_pids = len({report.pid for report in reports}) > 1
     parts = [_headline(options), "", *_table(options, reports, shows_pids=shows_pids), ""]
     parts += _connecting(options, reports, _login(reports))
-    parts += ["", *notes, "Ctrl-C ends it."]
+    parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 
 

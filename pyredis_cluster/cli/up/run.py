@@ -1,15 +1,18 @@
-"""`pyredis-cluster up`: a whole cluster from one command, until Ctrl-C."""
+"""`pyredis-cluster up`: a whole cluster from one command, until Ctrl-C or `down`."""
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import NoReturn
 
 from pyredis_cluster.cli.signals import handle_ending_signals
+from pyredis_cluster.cli.up.detaching import down_command
+from pyredis_cluster.cli.up.home import POLL_S, Detached, Home
 from pyredis_cluster.cli.up.hosting import Fleet, Nodes, with_nodes
 from pyredis_cluster.cli.up.options import UpOptions, Wanted
 from pyredis_cluster.cli.up.report import complain, json_line, table
@@ -28,9 +31,7 @@ def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Colle
 async def _run(nodes: Nodes, *, as_json: bool) -> int:
     """Start the nodes, print how to reach them, and wait for their end. Returns the exit code."""
     fleet, options = nodes.fleet, nodes.options
-    handle_ending_signals(
-        _SignalHandler(fleet, "" if options.directory is not None else nodes.directory).received
-    )
+    _handle_signals(nodes)
     await nodes.start()
     if not fleet.is_stopped:
         reports = fleet.reports()
@@ -40,6 +41,53 @@ async def _run(nodes: Nodes, *, as_json: bool) -> int:
             print(text, flush=True)
         fleet.timeline.listeners.append(_tell)
     return await fleet.wait_until_stopped()
+
+
+def bring_up_detached(wanted: Wanted, name: str) -> int:
+    """Run the nodes as the background process of `up --detach`, until `down` or a signal ends them.
+
+    Returns the exit code. Raises UpError and OSError.
+    """
+    home = Home.of(name)
+
+    async def run(nodes: Nodes) -> int:
+        fleet, options = nodes.fleet, nodes.options
+        watch = asyncio.ensure_future(_obey_down(home, fleet, _handle_signals(nodes)))
+        await nodes.start()
+        if not fleet.is_stopped:
+            reports = fleet.reports()
+            notes = [*nodes.notes, f"The events of the nodes are in {home.log}."]
+            text = table(options, reports, notes, end=f"`{down_command(name)}`")
+            home.publish(Detached(name, os.getcwd(), os.getpid(), text, json_line(options, reports)))
+            fleet.timeline.listeners.append(_tell)
+        try:
+            return await fleet.wait_until_stopped()
+        finally:
+            watch.cancel()
+
+    with home.occupied():
+        return with_nodes(wanted, run)
+
+
+async def _obey_down(home: Home, fleet: Fleet, received: Callable[[str], None]) -> None:
+    """Treat each request of `down` as SIGTERM, and tell `down` if the nodes go on."""
+    is_told = False
+    while True:
+        await asyncio.sleep(2 * POLL_S)
+        with contextlib.suppress(OSError):
+            if home.stop.exists():
+                home.stop.unlink()
+                received("SIGTERM")
+            elif fleet.goes_on and not is_told:
+                is_told = True
+                home.goes_on.touch()
+
+
+def _handle_signals(nodes: Nodes) -> Callable[[str], None]:
+    """Let signals end the nodes. Returns the function that handles a signal, given its name."""
+    handler = _SignalHandler(nodes.fleet, "" if nodes.options.directory is not None else nodes.directory)
+    handle_ending_signals(handler.received)
+    return handler.received
 
 
 def _tell(event: Event) -> None:

@@ -1,0 +1,69 @@
+"""Finds the node that a command line means: by address, by URL, or as a node of a detached cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+from pyredis_cluster.admin.address import BUS_PORT_OFFSET, Address, address_of
+from pyredis_cluster.admin.errors import UsageError
+from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.admin.tls import TlsOptions
+from pyredis_cluster.cli.up.arguments import FIRST_PORT
+from pyredis_cluster.cli.up.home import Home
+from pyredis_cluster.cli.up.shape import UpError
+
+_PORT_OF_URLS = 6379
+_CONNECT_S = 1.0
+
+
+def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Credentials]:
+    """The node that these arguments mean, and the credentials for it. Raises UsageError.
+
+    Without arguments it is a node of this directory's detached cluster, or else the first node of `up`.
+    The password and the certificates in `given` override those of a URL or a detached cluster.
+    """
+    if len(words) == 1 and "://" in words[0]:
+        return _of_url(words[0], given)
+    # No name of a cluster has a colon. The directory of detached clusters need not exist or be readable.
+    with contextlib.suppress(UpError, OSError):
+        if len(words) <= 1 and (cluster := Home.of("".join(words)).find()) is not None:
+            return _of_detached(cluster.told, given)
+    return address_of(words or [f"127.0.0.1:{FIRST_PORT}"]), given
+
+
+def _of_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
+    try:
+        parts = urlsplit(url)
+        port = parts.port or _PORT_OF_URLS
+    except ValueError:
+        parts = None
+    if parts is None or parts.scheme not in ("redis", "rediss") or not parts.hostname:
+        raise UsageError("A URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
+    user, password = [
+        unquote(word or "", errors="surrogateescape") for word in (parts.username, parts.password)
+    ]
+    if given.password is None and (user or password):
+        given = replace(given, user=given.user or user or None, password=password)
+    if given.tls is None and parts.scheme == "rediss":
+        given = replace(given, tls=TlsOptions())
+    return Address(parts.hostname, port, port + BUS_PORT_OFFSET), given
+
+
+def _of_detached(told: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:
+    """The first node that still listens, of a cluster for which `up --json` has printed `told`."""
+    if given.tls is None and (files := told.get("tls")):
+        given = replace(
+            given, tls=TlsOptions(ca_file=files["ca"], certificate=files["cert"], key=files["key"])
+        )
+    return _of_url(next(filter(_listens, told["nodes"]), told)["url"], given)
+
+
+def _listens(node: dict[str, Any]) -> bool:
+    with contextlib.suppress(OSError), socket.create_connection((node["host"], node["port"]), _CONNECT_S):
+        return True
+    return False

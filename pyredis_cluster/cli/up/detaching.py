@@ -1,0 +1,124 @@
+"""`pyredis-cluster up --detach` and `down`: start a cluster in a background process, and end it."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Detached, Home, all_detached
+from pyredis_cluster.cli.up.launch import start_apart
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.cli.up.shape import UpError, write_privately
+
+_ANSWER_S: Final = 30.0
+"""How long a cluster may take to notice that it is asked to end. Saving its data may then take any time."""
+
+
+@contextlib.contextmanager
+def _explaining() -> Iterator[None]:
+    """Turn an OSError into an UpError that says how to choose another place for the files."""
+    try:
+        yield
+    except OSError as error:
+        if error.filename is None:
+            raise UpError(str(error)) from None
+        raise UpError(
+            f"{error.filename}: {error.strerror}. {HOME_VARIABLE} names another directory."
+        ) from None
+
+
+@_explaining()
+def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> int:
+    """Start the cluster unless it runs, and print how to reach it. Returns the exit code.
+
+    `words` are the arguments of `up` for the cluster's own process. `options` is a text that is the same for
+    the same options. Raises UpError.
+    """
+    home = Home.of(name)
+    digest = hashlib.sha256(options.encode()).hexdigest()
+    with home.turn():
+        if not home.is_occupied():
+            home.clear()
+            write_privately(str(home.options), digest)
+            cluster = _start(home, words)
+        elif (found := home.find()) is None:
+            raise UpError(f"The cluster is starting or ending. Its output is in {home.log}.")
+        elif home.options.read_text() != digest:
+            raise UpError(
+                f"{_sentence(found)} runs already, with other options. `{down_command(name)}` ends it."
+            )
+        else:
+            cluster = found
+            complain(f"{_sentence(cluster)} runs already.")
+    print(cluster.json_line if as_json else cluster.table, flush=True)
+    return 0
+
+
+def _start(home: Home, words: Sequence[str]) -> Detached:
+    """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
+    home.log.unlink(missing_ok=True)
+    with home.log.open("ab") as log:
+        process = start_apart(
+            "pyredis_cluster", words, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT
+        )
+    try:
+        while (cluster := home.find()) is None:
+            if process.poll() is not None:
+                raise UpError(_output(home) or f"The cluster has ended with exit code {process.returncode}.")
+            time.sleep(POLL_S)
+    except KeyboardInterrupt:
+        process.terminate()
+        process.wait()
+        raise
+    return cluster
+
+
+@_explaining()
+def down(name: str) -> int:
+    """End a detached cluster, and wait until its ports are free. Returns the exit code.
+
+    Raises UpError.
+    """
+    home = Home.of(name)
+    if not home.is_occupied():
+        others = [
+            f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in all_detached()
+        ]
+        which = f"named {name}" if name else "that was started from this directory"
+        complain("\n".join([f"No cluster {which} is running." + (" These are:" if others else ""), *others]))
+        return 0
+    with home.turn():
+        cluster, printed = home.find(), home.log.stat().st_size
+        home.goes_on.unlink(missing_ok=True)
+        home.stop.touch()
+        end_s = time.monotonic() + _ANSWER_S
+        while home.is_occupied():
+            if home.goes_on.exists():
+                raise UpError(
+                    f"{_output(home, printed)}\nHere `{down_command(name)}` takes the place of Ctrl-C."
+                )
+            if time.monotonic() > end_s and home.stop.exists():
+                whose = f" (pid {cluster.pid})" if cluster is not None else ""
+                raise UpError(f"The process of the cluster{whose} does not react. It ends when it goes on.")
+            time.sleep(POLL_S)
+        home.clear()
+    print(_output(home, printed) or "The cluster has ended.")
+    return 0
+
+
+def down_command(name: str) -> str:
+    """The command line that ends the cluster with this name, or that of the current directory."""
+    return f"pyredis-cluster down {name}".rstrip()
+
+
+def _sentence(cluster: Detached) -> str:
+    return f"The cluster {cluster.name}" if cluster.name else "The cluster of this directory"
+
+
+def _output(home: Home, start: int = 0) -> str:
+    """What the process of the cluster has printed, from the byte `start` on."""
+    return home.log.read_bytes()[start:].decode(errors="replace").strip()

@@ -1,0 +1,142 @@
+"""`up --detach`, `down`, and how `status` finds a cluster. Uses nothing that Windows lacks."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+import redis
+
+from pyredis_cluster.cli.up.home import HOME_VARIABLE, Home, all_detached
+from tests.support.program import LIMIT_S, wait_until
+from tests.support.servers import our_program
+
+KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
+DETACH = ("up", "--detach", "--port", "auto")
+Call = Callable[..., subprocess.CompletedProcess[str]]
+
+
+@pytest.fixture
+def call(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Call]:
+    """Runs the program in a directory of the test. Its output is a pipe, which a cluster must close."""
+    monkeypatch.setenv(HOME_VARIABLE, str(tmp_path / "home"))
+
+    def run(*words: str, directory: str = "project") -> subprocess.CompletedProcess[str]:
+        (tmp_path / directory).mkdir(exist_ok=True)
+        argv = [*our_program().argv, *words]
+        return subprocess.run(
+            argv, cwd=tmp_path / directory, capture_output=True, text=True, timeout=4 * LIMIT_S
+        )
+
+    yield run
+    for cluster in all_detached():
+        os.kill(cluster.pid, KILL)
+
+
+def listens(port: int) -> bool:
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+@pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
+def test_up_status_and_down(call: Call, way: tuple[str, ...]) -> None:
+    options = (*DETACH, "--replicas", "0", "--requirepass", "secret", *way)
+    first = call(*options)
+    assert (first.returncode, first.stderr) == (0, "")
+    assert first.stdout.startswith("The cluster is ready: 3 primaries")
+    assert first.stdout.endswith("`pyredis-cluster down` ends it.\n")
+    again = call(*options, "--json")
+    assert (again.returncode, again.stderr) == (0, "The cluster of this directory runs already.\n")
+    told = json.loads(again.stdout)
+    assert told["startup_nodes"][0] in first.stdout
+    assert call("status").returncode == call("status", told["url"], directory="other").returncode == 0
+    other = call(*DETACH)
+    assert (other.returncode, "with other options" in other.stderr) == (1, True)
+    assert "No cluster that was started from this directory" in call("down", directory="other").stderr
+    assert listens(told["nodes"][0]["port"])
+    assert call("down").stdout == "The cluster has ended.\n"
+    assert not any(listens(node["port"]) for node in told["nodes"])
+
+
+def test_a_named_server_keeps_its_data(call: Call) -> None:
+    options = (*DETACH, "--name", "cache", "--dir", "kept", "--json")
+    url = json.loads(call(*options, "--standalone").stdout)["url"]
+    with redis.from_url(url) as client:
+        client.set("key", "value")
+    assert "These are:\n  cache: 127.0.0.1:" in call("down").stderr
+    assert call("status", "cache", directory="other").returncode == 0
+    assert call("down", "cache", directory="other").returncode == 0
+    assert json.loads(call(*options).stdout)["url"] == url
+    with redis.from_url(url) as client:
+        assert client.get("key") == b"value"
+    assert call("down", "cache").returncode == 0
+
+
+def test_status_finds_certificates_and_a_node_that_still_runs(call: Call) -> None:
+    told = json.loads(call(*DETACH, "--tls", "--json").stdout)
+    files = {
+        f"ssl_{name}": told["tls"][field]
+        for name, field in (("ca_certs", "ca"), ("certfile", "cert"), ("keyfile", "key"))
+    }
+    with redis.from_url(told["url"], **files) as client:
+        client.shutdown(nosave=True, now=True)
+    assert told["startup_nodes"][1] in call("status").stdout
+    assert call("down").returncode == 0
+
+
+def test_down_signals_nobody_after_a_crash(call: Call, tmp_path: Path) -> None:
+    assert call(*DETACH, "--standalone", "--dir", "kept", "--name", "old").returncode == 0
+    home = Home.of("old")
+    os.kill(home.find().pid, KILL)
+    wait_until(lambda: not home.is_occupied())
+    with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as stranger:
+        ready = home.path / "ready.json"
+        ready.write_text(json.dumps(json.loads(ready.read_text()) | {"pid": stranger.pid}))
+        assert call("down", "old").stderr == "No cluster named old is running.\n"
+        stranger.communicate(b"\n")
+    assert stranger.returncode == 0
+    assert call(*DETACH, "--standalone", "--name", "old").stderr == ""
+    assert call("down", "old").returncode == 0
+
+
+def test_down_does_not_lose_data_that_cannot_be_saved(call: Call, tmp_path: Path) -> None:
+    [node] = json.loads(call(*DETACH, "--standalone", "--dir", "kept", "--json").stdout)["nodes"]
+    (tmp_path / "project/kept" / str(node["port"]) / "dump.rdb").mkdir()
+    first = call("down")
+    assert (first.returncode, "cannot save its data" in first.stderr, listens(node["port"])) == (
+        1,
+        True,
+        True,
+    )
+    assert "data that was not saved is lost" in call("down").stdout
+    assert not listens(node["port"])
+
+
+def test_a_failed_start_says_why(call: Call) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        failed = call("up", "--detach", "--standalone", "--port", str(taken.getsockname()[1]))
+    assert (failed.returncode, "Nothing was started" in failed.stderr) == (1, True)
+    assert not all_detached()
+
+
+@pytest.mark.parametrize(
+    ("words", "exit_code", "message"),
+    [
+        (["up", "--detach", "--nothing", "1"], 2, "No such option or directive: --nothing"),
+        (["up", "--name", "a"], 2, "--name needs --detach"),
+        (["down", "../a"], 1, "is no name for a cluster"),
+        (["status", "http://127.0.0.1:1"], 2, "A URL is redis://"),
+        (["stauts"], 1, "Did you mean `pyredis-cluster status`?"),
+        (["stop"], 1, "Did you mean `pyredis-cluster down`?"),
+    ],
+)
+def test_wrong_command_lines(call: Call, words: list[str], exit_code: int, message: str) -> None:
+    done = call(*words)
+    assert (done.returncode, message in done.stderr) == (exit_code, True), done.stderr
