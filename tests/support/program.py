@@ -79,8 +79,12 @@ def started(
     directory: Path,
     stdin: bytes = b"",
     environment: dict[str, str] | None = None,
+    apart: bool = False,
 ) -> Iterator[Running]:
-    """Run the program with exactly these arguments, and kill it at the end of the with-block."""
+    """Run the program with exactly these arguments, and kill it at the end of the with-block.
+
+    With `apart`, it gets a session of its own, without a terminal.
+    """
     output = directory / f"output-{time.monotonic_ns()}.txt"
     argv = [*program.argv, *arguments]
     if sys.platform == "win32" and argv[0] == sys.executable:
@@ -94,6 +98,7 @@ def started(
             stdout=file,
             stderr=subprocess.STDOUT,
             cwd=directory,
+            start_new_session=apart,
             env={**os.environ, **(environment or {})},
             creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),  # a console of its own, for Ctrl-C
         )

@@ -26,7 +26,8 @@ class Library:
 
     `plain` tests ordinary use, `remote` runs instructions of the driver, `faulty` causes faults itself,
     `caching` is `remote` with client-side caching, `consumers` is a consumer group, and `tls` connects with a
-    certificate. `maintained` writes while a node is replaced.
+    certificate. `maintained` writes while a node is replaced. `suite` is a test suite for
+    `pyredis-cluster run`.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Library:
     consumers: str = ""
     tls: str = ""
     maintained: str = ""
+    suite: str = ""
     redis_version: str = "7.2"
     sees: dict[str, Sight] = field(default_factory=dict)
 
@@ -159,11 +161,13 @@ def _node(name: str) -> tuple[str, str, str]:
     return f"node with_{name}.mjs", f"node remote_{name}.mjs", f"node faulty_{name}.mjs"
 
 
-def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False) -> Library:
+def _java(name: str, sees: dict[str, Sight], *, has_tls: bool = False, suite: str = "") -> Library:
     program = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
     remote = f"{program} Remote{name}"
     tls = f"{program} Tls{name}" if has_tls else ""
-    return Library(name, f"{program} With{name}", remote, caching=f"{remote} caching", tls=tls, sees=sees)
+    return Library(
+        name, f"{program} With{name}", remote, caching=f"{remote} caching", tls=tls, suite=suite, sees=sees
+    )
 
 
 LANGUAGES = (
@@ -202,6 +206,7 @@ LANGUAGES = (
                 *_node("ioredis"),
                 consumers="node consumers_ioredis.mjs {stream}",
                 tls="node tls.mjs ioredis",
+                suite="node --test failover.test.mjs",
                 sees=_IOREDIS,
             ),
             Library(
@@ -228,6 +233,7 @@ LANGUAGES = (
                 consumers="bin/consumers {stream}",
                 tls="bin/secure",
                 maintained="bin/maintained",
+                suite="go test -count 1 ./suite",
                 sees=_GO_REDIS,
             ),
             Library("go-redis v8", "../go-v8/plain", redis_version="6.2"),
@@ -249,7 +255,7 @@ LANGUAGES = (
             " dependency:build-classpath -Dmdep.outputFile=classpath",
         ),
         (
-            _java("Jedis", _JEDIS),
+            _java("Jedis", _JEDIS, suite="env MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn -q -B test"),
             _java("Lettuce", _LETTUCE, has_tls=True),
         ),
     ),

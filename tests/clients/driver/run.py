@@ -77,9 +77,18 @@ class Run(Parts):
                 self._part(f"{library.name}, plainly", partial(self._plain, library, home))
             if library.tls:
                 self._part(f"{library.name}, TLS", partial(self._secure, library, home))
+            if library.suite:
+                self._part(f"{library.name}, a suite under `run`", partial(self._suite, library, home))
             for mode in ("single", "cluster") if library.maintained else ():
                 name = f"{library.name}, node replacement, {mode}"
                 self._part(name, partial(self._maintain, library, home, mode))
+
+    def _suite(self, library: Library, home: Path) -> str:
+        """Run a test suite that neither starts nor stops a cluster. It is built by its own command."""
+        wrapper = [self._python, "-m", "pyredis_cluster", "run", "--cluster-node-timeout", "1000", "--"]
+        with self._clusters:
+            run_command([*wrapper, *self._words(library.suite, home)], home, _BUILD_LIMIT_S)
+        return library.suite
 
     def _maintain(self, library: Library, home: Path, mode: str) -> str:
         with self._clusters:

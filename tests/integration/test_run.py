@@ -1,0 +1,180 @@
+"""`pyredis-cluster run`. Tests that need what Windows lacks are skipped there."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import socket
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from tests.support.program import run, started, wait_until
+from tests.support.servers import our_program
+
+OURS = our_program()
+ROOT = Path(__file__).parents[2]
+posix = pytest.mark.skipif(os.name != "posix", reason="needs the signals and terminals of POSIX")
+
+SHOW = "import json, os; print(json.dumps(dict(os.environ)))"
+WAITS = """
+import os, redis, signal, sys, time
+def end(*_):
+    print("served", redis.from_url(os.environ["REDIS_URL"]).ping(), flush=True)
+    sys.exit(7)
+signal.signal(signal.SIGINT, end)
+signal.signal(signal.SIGTERM, end)
+print("waits", os.environ["REDIS_NODES"], os.getpid(), flush=True)
+for _ in range(3000):
+    time.sleep(0.02)
+"""
+
+
+def python(program: str) -> tuple[str, ...]:
+    return "--", sys.executable, "-c", program
+
+
+def variables(directory: Path, *options: str, **inherited: str) -> dict[str, str]:
+    with started(OURS, "run", *options, *python(SHOW), directory=directory, environment=inherited) as process:
+        assert process.wait() == 0, process.text()
+        return json.loads(process.text())
+
+
+def listens(address: str) -> bool:
+    host, _, port = address.partition(":")
+    with socket.socket() as client:
+        return client.connect_ex((host, int(port))) == 0
+
+
+def test_variables_name_the_nodes_and_no_others(tmp_path: Path) -> None:
+    templates = ("--env", 'SEED={"port": {port}}', "--env", "CACHE")
+    found = variables(tmp_path, *templates, REDIS_PASSWORD="of production", OTHER="kept")
+    port = int(found["REDIS_PORT"])
+    assert found["REDIS_URL"] == found["CACHE"] == f"redis://{found['REDIS_HOST']}:{port}"
+    assert found["REDIS_NODES"] == ",".join(f"127.0.0.1:{port + at}" for at in range(6))
+    assert (json.loads(found["SEED"]), found["OTHER"]) == ({"port": port}, "kept")
+    assert "REDIS_PASSWORD" not in found
+    assert not listens(f"127.0.0.1:{port}")
+
+
+def test_sentinels_with_a_password_and_certificates(tmp_path: Path) -> None:
+    program = """
+import os, redis
+from os import environ as e
+tls = dict(ssl=True, ssl_ca_certs=e["REDIS_TLS_CA"], ssl_certfile=e["REDIS_TLS_CERT"])
+tls["ssl_keyfile"] = e["REDIS_TLS_KEY"]
+sentinels = [each.split(":") for each in e["REDIS_SENTINELS"].split(",")]
+group = redis.Sentinel([(host, int(port)) for host, port in sentinels], sentinel_kwargs=tls, **tls)
+primary = group.master_for(e["REDIS_MASTER_NAME"], password=e["REDIS_PASSWORD"])
+print(primary.set("key", 1), len(sentinels), e["REDIS_URL"].partition("@")[0])
+"""
+    options = ("--sentinels", "3", "--tls", "--requirepass", "a/b")
+    code, text = run(OURS, "run", *options, *python(program), directory=tmp_path)
+    assert (code, text) == (0, "True 3 rediss://:a%2Fb\n")
+
+
+def test_input_arguments_and_exit_code_are_the_commands(tmp_path: Path) -> None:
+    words = (*python("import sys; print(input(), *sys.argv[1:]); sys.exit(42)"), "--", "--port", "--help")
+    result = run(OURS, "run", "--standalone", *words, directory=tmp_path, stdin=b"typed\n")
+    assert result == (42, "typed -- --port --help\n")
+
+
+@pytest.mark.parametrize("exit_code", [0, 1])
+def test_the_story_follows_only_a_failure_and_outlasts_a_reset(tmp_path: Path, exit_code: int) -> None:
+    program = f"""
+import os, redis, sys
+control = redis.from_url(os.environ["REDIS_URL"])
+control.execute_command("FAULT", "NODE", control.connection_pool.connection_kwargs["port"] + 1, "KILL")
+control.execute_command("FAULT", "WAIT")
+control.execute_command("FAULT", "RESET")
+sys.exit({exit_code})
+"""
+    code, text = run(OURS, "run", "--cluster-node-timeout", "1000", *python(program), directory=tmp_path)
+    assert code == exit_code
+    assert re.search("is killed.*is a primary.*are reset", text, re.DOTALL) if exit_code else not text, text
+
+
+@pytest.mark.parametrize(
+    ("words", "exit_code", "message"),
+    [
+        (["npm", "test"], 2, "Give a command after `--`"),
+        (["--env", "A={uri}", "--", "x"], 2, "there is no field {uri}"),
+        (["--standalone", "--sentinels", "3", "--", "x"], 2, "cannot be used with"),
+        (["--standalone", "--", "no-such-program"], 127, "Cannot run no-such-program"),
+        (["--standalone", "--aclfile", "none", *python("print('runs')")], 1, "cannot be started"),
+    ],
+)
+def test_errors(tmp_path: Path, words: list[str], exit_code: int, message: str) -> None:
+    code, text = run(OURS, "run", *words, directory=tmp_path)
+    assert (code, message in text, "runs" in text) == (exit_code, True, False), text
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_the_nodes_serve_until_the_command_has_handled_a_signal(
+    tmp_path: Path, number: signal.Signals
+) -> None:
+    # In a session of its own, the program is in the foreground of no terminal, however pytest was started.
+    with started(OURS, "run", "--standalone", *python(WAITS), directory=tmp_path, apart=True) as process:
+        process.wait_for("waits")
+        process.signal(number)
+        assert process.wait() == 7
+        assert process.text().count("served True") == 1
+
+
+@posix
+def test_ends_by_the_signal_that_ended_the_command(tmp_path: Path) -> None:
+    assert run(OURS, "run", "--standalone", "--", "sh", "-c", "kill $$", directory=tmp_path) == (-15, "")
+
+
+@posix
+def test_ctrl_c_on_a_terminal_reaches_the_command_once(tmp_path: Path) -> None:
+    program = """
+import os, redis, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+print("waits", sys.stdin.isatty(), flush=True)
+signal.sigwait([signal.SIGINT])
+for _ in range(100):  # Each reply takes a turn of the event loop that would send the signal again.
+    redis.from_url(os.environ["REDIS_URL"]).ping()
+print("again", signal.SIGINT in signal.sigpending())
+"""
+    terminal = f"""
+import os, pty, sys
+pid, fd = pty.fork()
+if not pid:
+    os.execv(sys.executable, {[*OURS.argv, "run", "--standalone", *python(program)]!r})
+with open(fd, "r+b", buffering=0) as screen:
+    print(screen.readline())
+    screen.write(b"\\x03")
+    print(screen.readline(), os.waitpid(pid, 0)[1])
+"""
+    _, text = run(OURS, "run", "--standalone", *python(terminal), directory=tmp_path)
+    assert re.fullmatch(r".*waits True.*again False.* 0\n", text, re.DOTALL), text
+
+
+@pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
+def test_no_node_outlives_a_kill(tmp_path: Path, way: tuple[str, ...]) -> None:
+    words = ("run", "--replicas", "0", *way, *python(WAITS))
+    temporary = dict.fromkeys(("TMPDIR", "TEMP"), str(tmp_path))
+    with started(OURS, *words, directory=tmp_path, environment=temporary) as process:
+        wait_until(lambda: process.text().endswith("\n"))
+        _, nodes, pid = process.text().split()
+        try:
+            assert all(map(listens, nodes.split(",")))
+            process.process.kill()
+            wait_until(lambda: not any(map(listens, nodes.split(","))))
+        finally:
+            os.kill(int(pid), getattr(signal, "SIGKILL", signal.SIGTERM))
+
+
+@pytest.mark.short
+@pytest.mark.parametrize("language", ["js", "java", "go"])
+def test_the_manual_quotes_the_suites_that_ci_runs(language: str) -> None:
+    page = (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
+    [(path, block)] = re.findall(rf"\(\.\./\.\./(\S+?)\)\):\n\n```{language}\n(.*?)```", page, re.DOTALL)
+    source = (ROOT / path).read_text("utf-8")
+    assert block in source or textwrap.indent(block, "  ") in source
+    assert block.count("\n") <= 10
