@@ -11,11 +11,14 @@ from collections.abc import Sequence
 def is_command(name: bytes) -> bool:
     """Whether a server of any version has a command of this name, in upper or lower case."""
     from pyredis_cluster.commands.fault.replies import fault
-    from pyredis_cluster.commands.registry import COMMANDS, commands_for
+    from pyredis_cluster.commands.registry import COMMANDS, commands_with
+    from pyredis_cluster.module_finder import optional_modules
     from pyredis_cluster.version import NEWEST
 
     name = name.lower()
-    return name in COMMANDS or name in fault.commands or any(name in commands_for(of) for of in NEWEST)
+    if name in COMMANDS or name in fault.commands:
+        return True
+    return any(name in commands_with(of, optional_modules()) for of in NEWEST)
 
 
 def is_sentinel_command(name: bytes) -> bool:

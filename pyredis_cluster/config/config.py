@@ -11,6 +11,7 @@ from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES, LOCATE_DATA, directives_of, names_in_files, names_of
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.specials import OutputLimit, SavePoint
+from pyredis_cluster.module_finder import chosen_modules, shipped_with
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.version import DEFAULT, RELEASES, Version, has, is_valkey, product_of, version
@@ -129,6 +130,23 @@ class Config:
     def directives(self) -> Mapping[str, Directive]:
         """The declarations of all directives that exist in this configuration, set or not, by name."""
         return directives_of(self.version)
+
+    @property
+    def optional_modules(self) -> tuple[Any, ...]:
+        """The optional modules that are turned on: subclasses of `Module`."""
+        return chosen_modules(self.version, self.text("modules"), [path for path, *_ in self.modules])
+
+    @property
+    def directives_of_absent_modules(self) -> set[str]:
+        """The names of the directives that the emulated version has only with a module that is off."""
+        absent = set(shipped_with(self.version)) - set(self.optional_modules)
+        return {each.name for module in absent for each in module.directives}
+
+    @property
+    def _names(self) -> Mapping[str, Directive]:
+        """The directives by the names and aliases that CONFIG accepts."""
+        names, absent = names_of(self.version), self.directives_of_absent_modules
+        return {name: each for name, each in names.items() if each.name not in absent} if absent else names
 
     # Methods that read values
     def has(self, name: str) -> bool:
@@ -346,7 +364,7 @@ class Config:
         Names without `*`, `?` and `[` are returned in the spelling of the request. Valkey 9 sorts them.
         """
         found: dict[str, bytes] = {}
-        names = names_of(self.version)
+        names = self._names
         for pattern in patterns:
             if not any(special in pattern for special in (b"*", b"?", b"[")):
                 name = pattern.decode("utf-8", "replace").lower()
@@ -380,7 +398,7 @@ class Config:
         """The names in `pairs`, in lower case. Raises `CommandError` for the first that cannot be set now."""
         names: list[str] = []
         protected_allowed = self.allows("enable-protected-configs", is_local=is_local)
-        known = names_of(self.version)
+        known = self._names
         for given, _ in pairs:
             directive = known.get(given.decode("utf-8", "replace").lower())
             if directive is None:

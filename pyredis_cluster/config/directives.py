@@ -9,13 +9,13 @@ from types import MappingProxyType
 
 from pyredis_cluster.config.directive import Change, Directive
 from pyredis_cluster.config.tables import SUBJECTS
-from pyredis_cluster.module_finder import modules_of
+from pyredis_cluster.module_finder import modules_of, shipped_with
 from pyredis_cluster.version import DEFAULT, RELEASES, Version, first_release, has, version
 
 
 def declarations(of: Version = DEFAULT) -> list[Directive | Change]:
     """The directives of all versions and of the modules of version `of`, and the changes to them."""
-    subjects = (*SUBJECTS.values(), *(module.directives for module in modules_of(of)))
+    subjects = (*SUBJECTS.values(), *(module.directives for module in (*modules_of(of), *shipped_with(of))))
     return [each for subject in subjects for each in subject]
 
 

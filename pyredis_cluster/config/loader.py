@@ -27,8 +27,9 @@ from pyredis_cluster.config.errors import SourceLine as SourceLine
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, odd_characters, plain_line
 from pyredis_cluster.config.rewrite import SIGNATURE
+from pyredis_cluster.module_finder import named_modules
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
-from pyredis_cluster.version import has
+from pyredis_cluster.version import has, is_valkey
 
 ReadFile = Callable[[str], bytes]
 """Takes a path and returns the content. Raises OSError."""
@@ -183,9 +184,14 @@ class _Loader:
         self._seen.clear()
         self._take(lines)
         config = self._config
-        # With a `loadmodule` line, the server reports instead that it loads no modules.
-        if self._first_unused is not None and not config.modules:
+        _check_modules(config)
+        if self._first_unused is None:
+            return
+        if not config.modules:
             raise UnusedSettingsError(config.module_settings, self._first_unused, config.version)
+        # The lines may belong to a module that we lack. The server then says whether it starts without it.
+        names = ", ".join([name.decode() for name in config.module_settings])
+        config.warnings.append(f"WARNING: these settings of modules have no effect: {names}")
 
     def _choose_version(self, lines: Iterable[SourceLine], scout: Config) -> None:
         """Apply the lines that select the emulated version, which decides what the other lines mean.
@@ -398,6 +404,13 @@ class _Loader:
                 f"WARNING: Changing databases number from {databases} to 1 since we are in cluster mode"
             )
             config.put("databases", 1)
+
+
+def _check_modules(config: Config) -> None:
+    if is_valkey(config.version) and named_modules(config.text("modules")):
+        raise ConfigFileError("modules: these are the modules of Redis; Valkey has others", of=config.version)
+    if names := sorted(filter(config.is_set, config.directives_of_absent_modules)):
+        raise ConfigFileError(f"{names[0]} belongs to a module that is off", of=config.version)
 
 
 def _check_log(config: Config, check: Callable[[str], None]) -> None:

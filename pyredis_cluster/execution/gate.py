@@ -324,8 +324,17 @@ def _find(session: Session, argv: list[bytes]) -> Entry | None:
 def _unknown(session: Session, argv: list[bytes]) -> CommandError:
     container = session.server.table.find(argv)
     if container is None:
+        _advise(session.server, argv[0])
         return session.server.refusals.unknown_command(argv)
     return unknown_subcommand(argv[0].decode("utf-8", "surrogateescape"), argv[1])
+
+
+def _advise(server: ServerState, command: bytes) -> None:
+    """If an unknown command belongs to a module that is off, say how to turn it on."""
+    if not server.config.is_sentinel and (advice := server.modules.advice_for(command, server.version)):
+        server.host.log.warning(advice)
+        if server.observer is not None:
+            server.observer.told(advice)
 
 
 def _refuse_client(session: Session, entry: Entry, argv: list[bytes]) -> CommandError | None:

@@ -13,11 +13,14 @@ from typing import TYPE_CHECKING, ClassVar, TypeVar, cast
 from pyredis_cluster.execution.declarations.command import Command, CommandFlag
 from pyredis_cluster.execution.declarations.group import Additions
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoaders, ModuleValue
+from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.version import Version, has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.config.directive import Declarations
+    from pyredis_cluster.execution.documents import Documents
     from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.keyspace.keyspace import Keyspace
 
@@ -31,15 +34,23 @@ class Module:
     name: ClassVar[str]
     since: ClassVar[str]
     """The first releases that have the module, such as `8.0.0`. They must be later than the default one."""
-    version: ClassVar[int] = 1
+    option: ClassVar[str] = ""
+    """The word for the module in the directive `modules`. Without one, it is built in and always on."""
+    file: ClassVar[str] = ""
+    """The file of an optional module, as `loadmodule` lines name it."""
+    command_names: ClassVar[str] = ""
+    """The commands of an optional module, which is imported when one is used. `NAME@8.4.0` is a later one."""
+    version: int = 1
     options: ClassVar[str] = ""
     """`version` is shown by MODULE LIST and HELLO, and with `options` by INFO."""
     directives: ClassVar[Declarations] = []
     auxiliary_name: ClassVar[str] = ""
     auxiliary_version: ClassVar[int] = 0
     """The name and version of the module's auxiliary data in RDB files, as in `ModuleValue`."""
-    listens: ClassVar[bool] = False
+    listens: bool = False
     """Whether `key_changed` and `database_replaced` are called. That slows down every write."""
+    others: Modules
+    """All modules of the server. It is set after all of them are made."""
 
     def __init__(self, config: Config, keyspace: Keyspace) -> None:
         self.config = config
@@ -49,6 +60,22 @@ class Module:
     def declarations() -> Iterable[object]:
         """Import and return the module's `ModuleCommands` and `InfoAdditions`."""
         return ()
+
+    @classmethod
+    def names_in(cls, of: Version) -> list[bytes]:
+        """The lower-case names of the commands that the optional module has in version `of`."""
+        entries = [word.partition("@") for word in cls.command_names.lower().split()]
+        return [name.encode() for name, _, since in entries if not since or has(of, since)]
+
+    def listen(self, *, on: bool) -> None:
+        """Change `listens`, so that writes are slowed down only while the module needs them."""
+        if on != self.listens:
+            self.listens = on
+            self.others.update_listeners()
+
+    def documents(self) -> Documents | None:
+        """A reader of the module's values, if they are documents."""
+        return None
 
     def value_loaders(self) -> Mapping[type[ModuleValue], Callable[[Fields], ModuleValue]]:
         """The module's types, each with a function that makes a value of its fields or raises ValueError."""
@@ -61,6 +88,14 @@ class Module:
     def load_auxiliary(self, fields: Fields) -> None:
         """Take over what `auxiliary_fields` returned, before the keys are loaded. Raises ValueError."""
 
+    def restoring_requests(self) -> list[list[bytes]]:
+        """The requests that make the state apart from the keys again, for an AOF or a test's snapshot."""
+        return []
+
+    def clearing_requests(self) -> list[list[bytes]]:
+        """The requests that delete the state that FLUSHALL leaves, so that the next test finds none."""
+        return []
+
     def key_changed(self, db: Database, key: bytes) -> None:
         """Called after a key was written, loaded or removed, whatever the cause. `db.values` has its value.
 
@@ -69,6 +104,9 @@ class Module:
 
     def database_replaced(self, db: Database) -> None:
         """Called after all keys of `db` were removed or exchanged at once, without calls of `key_changed`."""
+
+    def database_flushed(self, db: Database) -> None:
+        """Called before `database_replaced` if the keys were removed, not exchanged."""
 
 
 class ModuleCommands(Additions):
@@ -87,16 +125,52 @@ class ModuleCommands(Additions):
 class Modules:
     """The modules of one server. It gives the keyspace their loaders, and passes its changes on to them."""
 
-    def __init__(self, kinds: Iterable[type[Module]], config: Config, keyspace: Keyspace) -> None:
+    def __init__(
+        self,
+        kinds: Iterable[type[Module]],
+        config: Config,
+        keyspace: Keyspace,
+        listener_changed: Callable[[], None] = lambda: None,
+    ) -> None:
         self.loaded = {kind.name: kind(config, keyspace) for kind in kinds}
+        self._keyspace = keyspace
+        self._listener_changed = listener_changed
         modules = self.loaded.values()
+        for each in modules:
+            each.others = self
         keyspace.limits.module_loaders = ModuleLoaders(
-            {kind.rdb_name: load for each in modules for kind, load in each.value_loaders().items()},
+            _ValueLoaders(modules),
             {each.auxiliary_name: each.load_auxiliary for each in modules if each.auxiliary_name},
         )
-        self._listeners = [each for each in modules if each.listens]
-        if self._listeners:
-            keyspace.listener = self
+        self.update_listeners()
+
+    def update_listeners(self) -> None:
+        """Pass changes of keys on to the modules whose `listens` is now true."""
+        self._listeners = [each for each in self.loaded.values() if each.listens]
+        self._keyspace.listener = self if self._listeners else None
+        self._listener_changed()
+
+    def advice_for(self, command: bytes, of: Version) -> str:
+        """How to turn on the module that has this unknown command. Empty for other commands."""
+        for kind in optional_modules() if b"." in command and not is_valkey(of) else ():
+            if kind.name not in self.loaded and command.lower() in kind.names_in(of):
+                name, option = command.decode().upper(), kind.option
+                how = f'Turn it on with --modules {option}, or in a test with modules="{option}".'
+                return f"{name} belongs to the module {option}, which is off. {how}"
+        return ""
+
+    @property
+    def documents(self) -> Documents | None:
+        """The reader of documents, if a module has one."""
+        return next(filter(None, [each.documents() for each in self.loaded.values()]), None)
+
+    def restoring_requests(self) -> list[list[bytes]]:
+        """The `restoring_requests` of all modules."""
+        return [request for each in self.loaded.values() for request in each.restoring_requests()]
+
+    def clearing_requests(self) -> list[list[bytes]]:
+        """The `clearing_requests` of all modules."""
+        return [request for each in self.loaded.values() for request in each.clearing_requests()]
 
     def __getitem__(self, kind: type[_M]) -> _M:
         """This server's instance of a module."""
@@ -105,7 +179,9 @@ class Modules:
     def described(self) -> Reply:
         """The modules as MODULE LIST and HELLO show them."""
         modules = self.loaded.values()
-        return [{b"name": each.name, b"ver": each.version, b"path": b"", b"args": []} for each in modules]
+        return [
+            {b"name": each.name, b"ver": each.version, b"path": each.file, b"args": []} for each in modules
+        ]
 
     def auxiliary_data(self, compress: bool) -> list[bytes]:
         """The encoded auxiliary data of all modules that have any."""
@@ -126,3 +202,20 @@ class Modules:
         """Tell the listening modules that all keys of `db` have changed."""
         for module in self._listeners:
             module.database_replaced(db)
+
+    def database_flushed(self, db: Database) -> None:
+        """Tell the listening modules that all keys of `db` were removed."""
+        for module in self._listeners:
+            module.database_flushed(db)
+
+
+class _ValueLoaders(dict[str, Callable[[Fields], ModuleValue]]):
+    """The loaders of all types of values. The types are imported when the first value is loaded."""
+
+    def __init__(self, modules: Iterable[Module]) -> None:
+        self._modules = modules
+
+    def __missing__(self, name: str) -> Callable[[Fields], ModuleValue]:
+        found = {kind.rdb_name: load for each in self._modules for kind, load in each.value_loaders().items()}
+        self.update(found)
+        return found[name]

@@ -249,7 +249,8 @@ class ServerState:
         self.eviction = Eviction(self)
         self.valkey = _valkey_state(self)
         """None unless this server emulates Valkey."""
-        self.modules = Modules(() if config.is_sentinel else modules_of(self.version), config, self.keyspace)
+        modules = () if config.is_sentinel else (*modules_of(self.version), *config.optional_modules)
+        self.modules = Modules(modules, config, self.keyspace, self.observers_changed)
         follow_configuration(self)
         if config.flag("maint-notifications"):
             from pyredis_cluster.execution.maintenance import notifier

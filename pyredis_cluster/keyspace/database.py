@@ -441,6 +441,8 @@ class Database:
         self.sizes, self.measured_lengths = {}, {}
         self.size_counts = None
         self._scan_index = None
+        if self.keyspace.listener is not None:
+            self.keyspace.listener.database_flushed(self)
         self._replaced()
         return count
 

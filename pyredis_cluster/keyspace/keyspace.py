@@ -44,6 +44,9 @@ class KeyListener(Protocol):
     def database_replaced(self, db: Database) -> None:
         """Called after all keys of `db` were removed or exchanged at once."""
 
+    def database_flushed(self, db: Database) -> None:
+        """Called before `database_replaced` if the keys were removed."""
+
 
 class Keyspace:
     """The databases of one server.

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from pyredis_cluster.commands.registry import commands_for
+from pyredis_cluster.commands.registry import commands_for, commands_with
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.monitoring.metrics import SAMPLE_INTERVAL_MS
 from pyredis_cluster.execution.server_state import ServerState
@@ -541,11 +541,11 @@ def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
 
 def _commands_of(config: Config) -> Mapping[bytes, Command]:
     """The command table for this configuration. Rarely used commands are only imported if needed."""
-    commands = commands_for(config.version)
     if config.is_sentinel:
         from pyredis_cluster.commands.sentinel.table import sentinel_commands
 
-        return sentinel_commands(commands, config.version)
+        return sentinel_commands(commands_for(config.version), config.version)
+    commands = commands_with(config.version, config.optional_modules)
     if config.flag("maint-notifications"):
         from pyredis_cluster.commands.clients.maintenance import maintenance
         from pyredis_cluster.execution.declarations.versions import with_additions

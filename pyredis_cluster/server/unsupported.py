@@ -2,25 +2,40 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.module_finder import file_name
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
 
+_IN_STOCK_FILES: Final = frozenset({"rediscompat.so", "redisgears.so", "redisbloom.so", "redistimeseries.so"})
+"""Modules that the configurations of Redis Stack and Redis 8 load, whether or not anybody uses them."""
+
 
 def check_supported(config: Config, log: Log) -> None:
     """Log the reason and raise StartError if `config` asks for something that this server cannot do.
 
-    It cannot load modules, and a sentinel cannot also be a cluster node or a replica.
+    It cannot load other modules than its own, and a sentinel cannot also be a cluster node or a replica.
     """
-    if config.modules:
-        name = config.modules[0][0].decode("utf-8", "replace")
-        log.warning(f"Module {name} failed to load: this server does not load modules")
-        log.warning(f"Can't load module from {name}: server aborting")
-        raise StartError
+    for path, *arguments in config.modules:
+        _check_module(config, log, path, has_arguments=bool(arguments))
     if config.is_sentinel and (config.flag("cluster-enabled") or config.replica_of is not None):
         log.warning("A sentinel is neither a cluster node nor a replica: drop cluster-enabled and replicaof")
+        raise StartError
+
+
+def _check_module(config: Config, log: Log, path: bytes, *, has_arguments: bool) -> None:
+    name, file = path.decode("utf-8", "replace"), file_name(path)
+    if any(module.file == file for module in config.optional_modules):
+        if has_arguments:
+            log.warning(f"WARNING: the arguments of the module {name} are ignored")
+    elif file in _IN_STOCK_FILES and not is_valkey(config.version):
+        log.warning(f"WARNING: the module {name} is not loaded: this server lacks its commands and types")
+    else:
+        log.warning(f"Module {name} failed to load: this server does not load modules")
+        log.warning(f"Can't load module from {name}: server aborting")
         raise StartError

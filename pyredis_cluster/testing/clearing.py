@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.testing.local_client import LocalClient
@@ -28,8 +28,9 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
 def _delete_data(server: Server) -> None:
     """Delete keys, functions and scripts by commands, which replicas and the AOF get, too."""
     state = server.state
-    requests = [("SCRIPT", "FLUSH")] if state.scripting is not None else []
+    requests: list[Sequence[str | bytes]] = [("SCRIPT", "FLUSH")] if state.scripting is not None else []
     if server.replication_roles.primary is None:
+        requests += state.modules.clearing_requests()
         requests.append(("FLUSHALL", "SYNC"))
         if state.function_libraries:
             requests.append(("FUNCTION", "FLUSH"))

@@ -64,6 +64,7 @@ class Cluster(Hosted[ClusterNode]):
     certificate (`pip install 'pyredis-cluster[tls]'`).
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     Raises ValueError for impossible numbers of nodes or ports, for a directive that does not exist, and for
     the directives `dir`, `port` and `cluster-enabled`. The `with` block raises ValueError for a refused value
@@ -82,10 +83,11 @@ class Cluster(Hosted[ClusterNode]):
         tls: bool = False,
         redis_version: str | None = None,
         valkey_version: str | None = None,
+        modules: str | None = None,
     ) -> None:
         if primaries < 1 or replicas_per_primary < 0:
             raise ValueError("a cluster has a primary at least, and no less than 0 replicas for each")
-        directives = with_version(config, redis_version, valkey_version)
+        directives = with_version(config, redis_version, valkey_version, modules)
         for name, reason in _NOT_TO_SET.items():
             if name in directives:
                 raise ValueError(f"{name} of a cluster cannot be set: {reason}")

@@ -73,6 +73,7 @@ class SentinelGroup(Hosted[Node]):
     certificate (`pip install 'pyredis-cluster[tls]'`).
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     A failover begins when `quorum` sentinels have not reached the primary for `down_after_ms`. From 1000 up,
     the outage lasts as long as with real sentinels. Below that they check the servers at least five times a
@@ -99,6 +100,7 @@ class SentinelGroup(Hosted[Node]):
         tls: bool = False,
         redis_version: str | None = None,
         valkey_version: str | None = None,
+        modules: str | None = None,
     ) -> None:
         super().__init__(1 + replicas + sentinels, ports=ports, seed=seed, tls=tls)
         self.master_name = master_name
@@ -107,7 +109,7 @@ class SentinelGroup(Hosted[Node]):
         self._quorum = quorum
         self._directives = {
             "repl-diskless-sync-delay": 0,
-            **with_version(config, redis_version, valkey_version),
+            **with_version(config, redis_version, valkey_version, modules),
         }
         set_password_of_replicas(self._directives)
         self._pace_ms = min(down_after_ms, _PACE_MS)

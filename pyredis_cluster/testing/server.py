@@ -60,6 +60,7 @@ class Server(Hosted[ServerNode]):
     `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     Raises ValueError for a directive that does not exist, for `port` in `config`, and for a `dir` that does
     not exist. The `with` block raises ValueError for a refused value of a directive, and StartError if the
@@ -75,9 +76,10 @@ class Server(Hosted[ServerNode]):
         tls: bool = False,
         redis_version: str | None = None,
         valkey_version: str | None = None,
+        modules: str | None = None,
     ) -> None:
         super().__init__(1, ports=[port] if port else None, seed=seed, tls=tls)
-        self._directives = with_version(config, redis_version, valkey_version)
+        self._directives = with_version(config, redis_version, valkey_version, modules)
         if "port" in self._directives:
             raise ValueError("there is `port` for the port of a server")
         directory = self._directives.get("dir")

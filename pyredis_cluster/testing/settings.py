@@ -45,9 +45,12 @@ def with_real_names(directives: Mapping[str, DirectiveValue]) -> dict[str, Direc
 
 
 def with_version(
-    directives: Mapping[str, DirectiveValue] | None, redis_version: str | None, valkey_version: str | None
+    directives: Mapping[str, DirectiveValue] | None,
+    redis_version: str | None,
+    valkey_version: str | None,
+    modules: str | None = None,
 ) -> dict[str, DirectiveValue]:
-    """Return `directives` spelled as in redis.conf, plus `redis-version` or `valkey-version` if given.
+    """Return `directives` spelled as in redis.conf, plus the version and the modules if they are given.
 
     Raises ValueError for an unknown directive or version, and if two different versions are asked for.
     """
@@ -63,6 +66,8 @@ def with_version(
             raise ValueError(f"{option} {wanted!r}: the versions are {', '.join(known)}")
         if str(result.setdefault(name, wanted)) != str(wanted):
             raise ValueError(f"{option} is {wanted!r}, but `config` has {result[name]!r}")
+    if modules is not None and result.setdefault("modules", modules) != modules:
+        raise ValueError(f"modules is {modules!r}, but `config` has {result['modules']!r}")
     if "redis-version" in result and result.get("valkey-version", "none") != "none":
         raise ValueError("redis_version and valkey_version exclude each other: keep one of them")
     return result

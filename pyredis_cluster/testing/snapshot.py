@@ -36,6 +36,8 @@ class Data:
 
     The expiry times of the fields are relative to the moment of the snapshot.
     """
+    of_modules: Sequence[list[bytes]] = ()
+    """The requests that restore the state of modules apart from the keys, such as definitions of indexes."""
 
     @property
     def key_count(self) -> int:
@@ -93,7 +95,8 @@ def take(server: Server) -> Data:
                 timed_hashes[number, key] = timed.shifted(-now_ms)
         if entries:
             databases[number] = entries
-    return Data(databases, tuple(server.state.function_libraries), timed_hashes)
+    state = server.state
+    return Data(databases, tuple(state.function_libraries), timed_hashes, state.modules.restoring_requests())
 
 
 def put_back(server: Server, data: Data) -> None:
@@ -108,7 +111,8 @@ def put_back(server: Server, data: Data) -> None:
     session = ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed)
     server.state.update_time()
     now_ms = server.state.keyspace.now_ms
-    requests = list(_requests(data, now_ms, has_functions=bool(server.state.function_libraries)))
+    requests = server.state.modules.clearing_requests()
+    requests += _requests(data, now_ms, has_functions=bool(server.state.function_libraries))
     server.work(session.apply, (requests,))
 
 
@@ -118,6 +122,7 @@ def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[
         yield [b"FUNCTION", b"FLUSH"]
     for code in data.functions:
         yield [b"FUNCTION", b"LOAD", code]
+    yield from data.of_modules
     for number, entries in data.databases.items():
         yield [b"SELECT", b"%d" % number]
         for key, payload, left_ms in entries:

@@ -17,9 +17,12 @@ from tests.support.installed import (
 )
 from tests.support.servers import LACKING, find_real_servers
 
+MODULES = "the real modules"
+"""They have no official package, so CI compares with their recorded replies."""
 _HOW_TO_GET = {
     **dict.fromkeys((*REQUIRED_SERVERS, *REDIS_TOOLS), INSTALL_COMMAND),
     **dict.fromkeys(OTHER_SERVERS, f"{INSTALL_COMMAND} --all"),
+    MODULES: "set PYREDIS_TEST_MODULES to a directory with their .so files",
     "redis-8.2": "set REDIS_8_2_SERVER",
 }
 
@@ -57,7 +60,7 @@ class Lacking:
     def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Turn a skip into a failure, unless the test only lacks a server that CI does not require."""
         report = yield
-        if self.is_strict and _lacked(report) not in ("", *OTHER_SERVERS):
+        if self.is_strict and _lacked(report) not in ("", MODULES, *OTHER_SERVERS):
             report.longrepr = f"required, but missing: {_lacked(report)}"
             report.outcome = "failed"
         return report

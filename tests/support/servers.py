@@ -115,13 +115,13 @@ def needs_tool(name: str) -> pytest.MarkDecorator:
 def our_program(redis_version: str = "") -> Program:
     """pyredis-cluster, run by the current interpreter.
 
-    With a version, such as `8.6` or `valkey-9.1`, it behaves like that server.
+    With a version, such as `8.6` or `valkey-9.1`, it behaves like that server, which has no optional modules.
     """
     argv = (sys.executable, "-m", "pyredis_cluster")
     if not redis_version:
         return Program(OURS, argv, "7.2")
     directive, number = directive_for(redis_version)
-    return Program(f"{OURS}-{redis_version}", (*argv, f"--{directive}", number), number)
+    return Program(f"{OURS}-{redis_version}", (*argv, f"--{directive}", number, "--modules", "none"), number)
 
 
 def real_program(version: str) -> Program:

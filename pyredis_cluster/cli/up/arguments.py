@@ -99,6 +99,11 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "--valkey-version", type=click.Choice(VALKEY_NAMES), help="Emulate this version of Valkey."
         ),
         click.option(
+            "--modules",
+            metavar="NAME,...",
+            help="Modules such as json,search; or all, or none.  [default: all as Redis 8, otherwise none]",
+        ),
+        click.option(
             "--tls",
             is_flag=True,
             help="Use TLS for clients and between the nodes, with new certificates in the directory.",
@@ -185,6 +190,7 @@ def _directives(context: click.Context) -> bytes:
         raise click.UsageError("--redis-version cannot be used with --valkey-version.")
     words = [*context.args, *(["--redis-version", redis_version] if redis_version else [])]
     words += ["--valkey-version", valkey_version] if valkey_version else []
+    words += ["--modules", context.params["modules"]] if context.params["modules"] else []
     try:
         return directives_of(words)
     except UpError as error:

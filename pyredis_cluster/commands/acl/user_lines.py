@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.commands.registry import COMMANDS, commands_for
+from pyredis_cluster.commands.registry import COMMANDS, commands_with
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.execution.acl.catalog import Catalog
 from pyredis_cluster.execution.acl.errors import RuleError, UnknownNameError, UnmatchedParenthesisError
@@ -70,7 +70,7 @@ def configured_users(config: Config, *, skip_invalid: bool = False) -> dict[byte
 
 
 def _catalog(config: Config) -> Catalog:
-    catalog = Catalog(commands_for(config.version), of=config.version)
+    catalog = Catalog(commands_with(config.version, config.optional_modules), of=config.version)
     catalog.allows_all_channels = config.text("acl-pubsub-default") == "allchannels"
     return catalog
 

@@ -15,6 +15,7 @@ from pyredis_cluster.config.directive import (
     yes_no,
 )
 from pyredis_cluster.config.kinds import (
+    BadValue,
     Choice,
     Choices,
     Number,
@@ -22,6 +23,7 @@ from pyredis_cluster.config.kinds import (
 from pyredis_cluster.config.specials import (
     Integers,
 )
+from pyredis_cluster.module_finder import named_modules
 from pyredis_cluster.version import DEFAULT_NAME, VALKEY_NAMES
 from pyredis_cluster.version import NAMES as VERSION_NAMES
 
@@ -31,6 +33,14 @@ _SHUTDOWN = Choices("default", "save", "nosave", "now", "force", check=checks.no
 _SAFE_SHUTDOWN = Choices(
     "default", "save", "nosave", "now", "force", "safe", "failover", check=checks.no_contradiction
 )
+
+
+def _check_modules(names: str) -> None:
+    try:
+        named_modules(names)
+    except ValueError as error:
+        raise BadValue(str(error)) from None
+
 
 GENERAL: Declarations = [
     choice(
@@ -46,6 +56,13 @@ GENERAL: Declarations = [
         "none",
         ("none", *VALKEY_NAMES),
         "Version of Valkey that this server is to its clients, instead of Redis.",
+        immutable=True,
+        hidden=True,
+    ),
+    optional(
+        "modules",
+        "Modules to turn on: `all`, `none`, or names with commas. Without it, Redis 8 has all, others none.",
+        check=_check_modules,
         immutable=True,
         hidden=True,
     ),

@@ -39,15 +39,26 @@ def timestamp(unix_s: int) -> bytes:
 class CommandsFormat:
     """Encodes the parts of a snapshot as commands that create the keys."""
 
-    def __init__(self, functions: Sequence[bytes] = (), *, unix_s: int | None = None) -> None:
-        """`functions` are the sources of function libraries. `unix_s` is written as a timestamp, if given."""
+    def __init__(
+        self,
+        functions: Sequence[bytes] = (),
+        *,
+        unix_s: int | None = None,
+        of_modules: Sequence[list[bytes]] = (),
+    ) -> None:
+        """`functions` are the sources of function libraries. `unix_s` is written as a timestamp, if given.
+
+        `of_modules` are the requests that restore the state of modules apart from the keys.
+        """
+        self._of_modules = of_modules
         self._functions = functions
         self._unix_s = unix_s
 
     def begin(self) -> bytes:
-        """Encode the start of the file: the timestamp, if there is one, and the function libraries."""
+        """Encode the start of the file: the timestamp, function libraries and the state of modules."""
         note = b"" if self._unix_s is None else timestamp(self._unix_s)
-        return note + encode_requests([b"FUNCTION", b"LOAD", code] for code in self._functions)
+        functions = [[b"FUNCTION", b"LOAD", code] for code in self._functions]
+        return note + encode_requests([*functions, *self._of_modules])
 
     def select(self, database: int, keys: int, expires: int) -> bytes:
         """The SELECT command for the keys that follow. `keys` and `expires` are not used."""

@@ -95,11 +95,12 @@ def read_module_value(data: bytes, position: int, limits: EncodingLimits) -> tup
     """The value at `position`, and the offset after it. Raises RdbError and IndexError."""
     number, start = read_length(data, position)
     name = module_name(number)
-    load = limits.module_loaders and limits.module_loaders.values.get(name)
-    if not load:
+    try:
+        load = (limits.module_loaders.values if limits.module_loaders else {})[name]
+    except KeyError:
         raise RdbError(
             f"The RDB file contains module data I can't load: no matching module type '{name}'", position
-        )
+        ) from None
     fields, end = read_fields(data, start, number % (1 << _VERSION_BITS))
     return _loaded(load, fields, name, position), end
 

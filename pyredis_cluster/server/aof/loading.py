@@ -12,9 +12,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.commands.registry import commands_for
+from pyredis_cluster.commands.registry import commands_with
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
+from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader, Request
 from pyredis_cluster.persistence.loading import KeyspaceSink
 from pyredis_cluster.persistence.rdb.errors import RdbError
@@ -430,7 +431,7 @@ def _has_arity(request: Request, arity: int) -> bool:
 def _is_of_any_version(request: Request) -> bool:
     """Whether the newest Redis or Valkey has the command of `request`, with this number of arguments."""
     for of in NEWEST:
-        command = commands_for(of).get(request[0].lower())
+        command = commands_with(of, optional_modules()).get(request[0].lower())
         if command is not None and command.subcommands and len(request) > 1:
             command = command.subcommands.get(request[1].lower())
         if command is not None and _has_arity(request, command.arity):

@@ -222,7 +222,10 @@ class Rewriter:
         if config.flag("aof-use-rdb-preamble"):
             return RdbSnapshot(state.keyspace, server.persistence.options(aof_base=True))
         unix_s = state.unix_ns() // 1_000_000_000 if config.flag("aof-timestamp-enabled") else None
-        return Snapshot(state.keyspace, CommandsFormat(state.function_libraries, unix_s=unix_s))
+        form = CommandsFormat(
+            state.function_libraries, unix_s=unix_s, of_modules=state.modules.restoring_requests()
+        )
+        return Snapshot(state.keyspace, form)
 
     def write_at_once(self, path: str) -> bool:
         """Write the first base file to `path` synchronously. Used when the server starts without AOF files.

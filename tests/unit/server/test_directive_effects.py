@@ -45,6 +45,7 @@ ELSEWHERE = {
     "commands/test_config.py": "enable-protected-configs",
     "commands/test_maintenance.py": "maint-notifications",
     "commands/test_fault.py": "enable-fault-command",
+    "modules/test_choice.py": "modules",
     "commands/test_personality.py": "redis-version valkey-version",
     "integration/test_program.py": "port bind unixsocket unixsocketperm daemonize supervised pidfile "
     "loglevel logfile always-show-logo dir crash-log-enabled",

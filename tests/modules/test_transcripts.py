@@ -1,0 +1,23 @@
+"""The optional modules reply as the real ones did when the transcripts were recorded."""
+
+import pytest
+
+from pyredis_cluster import Server
+from tests.modules.recorded import TRANSCRIPTS, played, sections_of
+
+SECTIONS = {
+    f"{path.stem}: {title}": lines
+    for path in sorted(TRANSCRIPTS.glob("*.txt"))
+    for title, lines in sections_of(path).items()
+}
+
+
+@pytest.fixture(scope="module")
+def port():
+    with Server(redis_version="7.4", modules="all") as server:
+        yield server.port
+
+
+@pytest.mark.parametrize("name", SECTIONS)
+def test_replies(name, port):
+    assert played(SECTIONS[name], port) == SECTIONS[name]
