@@ -125,6 +125,12 @@ def test_the_nodes_serve_until_the_command_has_handled_a_signal(
         assert process.text().count("served True") == 1
 
 
+@pytest.mark.skipif(os.name != "nt", reason="only Windows has such programs, npm and mvn among them")
+def test_a_cmd_file_is_found(tmp_path: Path) -> None:
+    (tmp_path / "suite.cmd").write_text("@echo %1 %REDIS_HOST%\n@exit /b 5\n")
+    assert run(OURS, "run", "--standalone", "--", "suite", "on", directory=tmp_path) == (5, "on 127.0.0.1\n")
+
+
 @posix
 def test_ends_by_the_signal_that_ended_the_command(tmp_path: Path) -> None:
     assert run(OURS, "run", "--standalone", "--", "sh", "-c", "kill $$", directory=tmp_path) == (-15, "")

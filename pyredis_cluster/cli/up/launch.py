@@ -71,8 +71,10 @@ def start_apart(module: str, arguments: Sequence[str], **streams: Any) -> subpro
         # The python.exe of a virtual environment only starts another process, whose id would be unknown here.
         # `multiprocessing` avoids it in the same way.
         python = getattr(sys, "_base_executable", python)
+        # A process that prints nothing on this console gets a hidden one, and so outlives this one.
+        console = subprocess.CREATE_NO_WINDOW if "stderr" in streams else 0
         apart = {
-            "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP | subprocess.CREATE_NO_WINDOW,
+            "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP | console,
             "env": {**os.environ, "__PYVENV_LAUNCHER__": sys.executable},
         }
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
