@@ -3,50 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 
 from pyredis_cluster.admin.address import Address
-from pyredis_cluster.admin.live import info_field, keys_by_database
+from pyredis_cluster.admin.answers import Answers as Answers
+from pyredis_cluster.admin.live import info_field
+from pyredis_cluster.admin.surveying import belief_of, doubt_in, facts_from
 from pyredis_cluster.admin.topology import Node
+from pyredis_cluster.diagnosis.lag import Lag as Lag
+from pyredis_cluster.diagnosis.problems import state_word
+from pyredis_cluster.diagnosis.reason import Reason
+from pyredis_cluster.diagnosis.reasons import reasons
+from pyredis_cluster.diagnosis.survey import Facts, Survey, lag_between
+from pyredis_cluster.diagnosis.wording import shown_bytes as shown_bytes
+from pyredis_cluster.diagnosis.wording import some_ranges
 from pyredis_cluster.protocol.slot_ranges import ranges_of
 from pyredis_cluster.protocol.slots import SLOT_COUNT
-
-_RUNS_TOLD = 4
-_LAG_TOLD_BYTES = 1024
-"""A replication lag below this number of bytes is not shown.
-
-Such a lag is normal: the primary and the replica are queried at different moments, while writes continue.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class Answers:
-    """One node's replies to INFO, CLUSTER INFO and CLUSTER NODES.
-
-    `itself` is the line about this node in its own reply to CLUSTER NODES. Only that line shows which slots
-    the node is migrating or importing. `itself` is None for a server outside a cluster.
-    """
-
-    info: str
-    cluster_info: str = ""
-    itself: Node | None = None
-    view: tuple[tuple[str, tuple[int, ...]], ...] = ()
-    """The owner of each slot as this node sees it."""
-    nodes: tuple[Node, ...] = ()
-
-    def text(self, name: str) -> str:
-        """The value of a field of INFO; empty if there is none."""
-        return info_field(self.info, name)
-
-    def number(self, name: str) -> int:
-        """The value of a field of INFO as a number; 0 if the field is missing or has no whole number."""
-        value = self.text(name)
-        return int(value) if value.lstrip("-").isdecimal() else 0
-
-    @property
-    def keys(self) -> int:
-        """The number of keys that the node has in all databases."""
-        return sum(keys_by_database(self.info).values())
 
 
 @dataclass(slots=True)
@@ -63,21 +36,20 @@ class Member:
         return ranges_of(self.node.slots)
 
     @property
+    def facts(self) -> Facts:
+        """The node's answers, in the form that the package `diagnosis` takes."""
+        if self.answers is None:
+            return Facts(str(self.node), self.node.node_id, "unreachable", self.failure)
+        facts = facts_from(str(self.node), self.answers)
+        return facts if self.answers.nodes else replace(facts, node_id=self.node.node_id)
+
+    @property
     def state(self) -> str:
         """What is wrong with the node, such as `failed` or `no answer`; empty if nothing is."""
-        flags = self.node.flags
-        for flag, word in (
-            ("fail", "failed"),
-            ("fail?", "failing"),
-            ("handshake", "joining"),
-            ("noaddr", "lost"),
-        ):
-            if flag in flags:
-                return word
-        return "" if self.answers is not None else "no answer"
+        return state_word(doubt_in(self.node.flags), answers=self.answers is not None)
 
 
-@dataclass(slots=True)
+@dataclass
 class Status:
     """The state of all nodes that the node at `asked` knows.
 
@@ -89,18 +61,38 @@ class Status:
     is_cluster: bool = True
     problems: list[str] = field(default_factory=list)
     letters: dict[str, int] = field(default_factory=dict)
-    """For each primary with slots, by node id: a number that selects its letter and colour in the output."""
+    """For each node, by id: a number that selects its letter and colour in the output."""
+
+    @cached_property
+    def survey(self) -> Survey:
+        """The answers of all nodes as `asked` sees them, in the form that the package `diagnosis` takes."""
+        nodes = [member.facts for member in self.members]
+        asked = next((node for node in nodes if node.address == str(self.asked)), Facts(str(self.asked)))
+        beliefs = {
+            # The node's own answers also say how long it has been waiting for the others.
+            member.node.node_id: belief_of(member.node)._replace(
+                silent_ms=known.silent_ms if (known := asked.beliefs.get(member.node.node_id)) else 0
+            )
+            for member in self.members
+        }
+        return Survey(nodes, replace(asked, beliefs=beliefs, is_cluster=self.is_cluster, is_ok=self.is_ok))
+
+    @cached_property
+    def reason(self) -> Reason:
+        """The most important reason for the state."""
+        return reasons(self.survey)[0]
 
     @property
     def primaries(self) -> list[Member]:
         """All nodes that are not replicas, in the order of their letters in the slot bar.
 
-        Those without slots have no letter and come last.
+        Those without slots come last.
         """
         found = [member for member in self.members if not member.node.is_replica]
         return sorted(
             found,
             key=lambda member: (
+                not member.node.slots,
                 self.letters.get(member.node.node_id, len(self.members)),
                 min(member.node.slots, default=SLOT_COUNT),
             ),
@@ -157,66 +149,20 @@ class Status:
         return node_id[:8]
 
 
-@dataclass(frozen=True, slots=True)
-class Lag:
-    """How far a replica is behind its primary.
-
-    `bytes` is None if that is unknown. `down_s` is the number of seconds since the replica lost the
-    connection to its primary: -1 if that is unknown, None while it is connected.
-    """
-
-    bytes: int | None
-    down_s: int | None = None
-    is_syncing: bool = False
-
-    def __str__(self) -> str:
-        if self.is_syncing:
-            return "synchronising"
-        if self.down_s is not None:
-            return f"link down for {self.down_s} s" if self.down_s >= 0 else "link down"
-        if self.bytes is None:
-            return "linked"
-        return "in sync" if self.bytes < _LAG_TOLD_BYTES else f"{shown_bytes(self.bytes)} behind"
-
-    @property
-    def is_small(self) -> bool:
-        """Whether the replica is in sync, or less than 1 KB behind."""
-        return self.down_s is None and not self.is_syncing and (self.bytes or 0) < _LAG_TOLD_BYTES
-
-
 def lag_of(replica: Member, primary: Member | None) -> Lag | None:
     """How far a replica is behind its primary; None if the replica does not answer."""
-    answers = replica.answers
-    if answers is None:
+    if replica.answers is None:
         return None
-    if answers.text("master_sync_in_progress") == "1":
-        return Lag(None, None, True)
-    if answers.text("master_link_status") != "up":
-        down = answers.text("master_link_down_since_seconds")
-        return Lag(None, int(down) if down.isdecimal() else -1)
-    if primary is None or primary.answers is None:
-        return Lag(None)
-    behind = primary.answers.number("master_repl_offset") - answers.number("slave_repl_offset")
-    return Lag(max(behind, 0))
+    ahead = primary.facts if primary is not None and primary.answers is not None else None
+    return lag_between(replica.facts, ahead)
 
 
 def some_slots(slots: Iterable[int]) -> str:
     """Slots as text, such as `0-99, 200`. Only the first four ranges are listed, the others are counted."""
-    runs = ranges_of(slots)
-    shown = [str(first) if first == last else f"{first}-{last}" for first, last in runs[:_RUNS_TOLD]]
-    return ", ".join(shown) + (f" and {len(runs) - _RUNS_TOLD} more runs" if len(runs) > _RUNS_TOLD else "")
+    return some_ranges(ranges_of(slots))
 
 
 def version_of(answers: Answers) -> str:
     """The version of a server, such as `7.2.4` or `valkey 8.0.1`."""
     valkey = answers.text("valkey_version")
     return f"valkey {valkey}" if valkey else answers.text("redis_version")
-
-
-def shown_bytes(number: float) -> str:
-    """A number of bytes with a unit, such as `1.5 MB`."""
-    for unit in ("B", "KB", "MB", "GB"):
-        if number < 1024:
-            return f"{number:.0f} {unit}" if unit == "B" or number >= 100 else f"{number:.1f} {unit}"
-        number /= 1024
-    return f"{number:.1f} TB"

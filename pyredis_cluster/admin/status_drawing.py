@@ -1,21 +1,27 @@
 """Draws the state of a cluster as lines of text for a given width.
 
-From the top there are a summary, a bar with the owners of the slots, a table of the nodes, and the problems.
-If the width does not suffice, the least important columns are left out.
+From the top there are a summary, its reason, a bar with the owners of the slots, a table of the nodes, and
+the problems. If the width does not suffice, the least important columns are left out.
 """
 
 from __future__ import annotations
 
 import textwrap
+import time
 from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
 from pyredis_cluster.admin.status import Answers, Member, Status, lag_of, shown_bytes, version_of
+from pyredis_cluster.diagnosis.moves import Move
+from pyredis_cluster.diagnosis.outlook import Outlook
+from pyredis_cluster.diagnosis.story import Entry
+from pyredis_cluster.protocol.slot_ranges import runs
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _NOBODY = "·"
+_DEAD = "!"
 _LEAST_SLOTS_WIDTH = 14
 _GAP = 2
 
@@ -43,15 +49,29 @@ class Column(NamedTuple):
     is_number: bool = False
 
 
-def draw(status: Status, width: int) -> list[Line]:
-    """Draw the state of a cluster as lines of at most `width` characters."""
+def draw(status: Status, width: int, moves: Iterable[Move] = ()) -> list[Line]:
+    """Draw the state of a cluster as lines of at most `width` characters, with the `moves` that go on."""
     marks = _marks(status)
     lines = _headline(status, width)
+    if status.reason.level != "good":
+        lines += _wrapped(Span(""), Span(status.reason.text, status.reason.level), width)
+        lines += _wrapped(Span(""), Span(status.reason.remedy, "dim"), width)
     if status.is_cluster:
         lines += [[], *_slot_bar(status, marks, width)]
+    for move in moves:
+        lines += _wrapped(Span("> ", "warn"), Span(f"{move} so far"), width)
     lines += [[], *_table(status, marks, width)]
     if status.problems:
         lines += [[], *_problems(status.problems, width)]
+    return lines
+
+
+def draw_story(entries: Iterable[Entry], width: int) -> list[Line]:
+    """Draw entries of the story, each with its time of day."""
+    lines = []
+    for entry in entries:
+        when = time.strftime("%H:%M:%S  ", time.localtime(entry.time_s))
+        lines += _wrapped(Span(when, "dim"), Span(entry.text, entry.tone), width)
     return lines
 
 
@@ -74,6 +94,12 @@ def _marks(status: Status) -> dict[str, Span]:
     return marks
 
 
+def _dead_slots(status: Status) -> int:
+    """The slots whose owner is down or cut off, as a bit set."""
+    viewer = status.survey.viewer
+    return Outlook(status.survey, viewer).dead if viewer is not None else 0
+
+
 def _headline(status: Status, width: int) -> list[Line]:
     facts = []
     if status.is_cluster:
@@ -86,11 +112,9 @@ def _headline(status: Status, width: int) -> list[Line]:
         Span(f"{_count(len(primaries), 'primary', 'primaries')}, {_count(replicas, 'replica', 'replicas')}")
     )
     if status.is_cluster:
-        slots = status.slot_count
+        slots = status.slot_count - _dead_slots(status).bit_count()
         all_slots = slots == SLOT_COUNT
-        facts.append(
-            Span("all slots" if all_slots else f"{slots} of {SLOT_COUNT} slots", "" if all_slots else "bad")
-        )
+        facts.append(Span("all slots") if all_slots else Span(f"{slots} of {SLOT_COUNT} slots served", "bad"))
     keys = sum([primary.answers.keys for primary in primaries if primary.answers is not None])
     facts.append(Span(_count(keys, "key", "keys")))
     if status.epoch:
@@ -125,6 +149,9 @@ def _slot_bar(status: Status, marks: dict[str, Span], width: int) -> list[Line]:
     for member in status.members:
         for slot in member.node.slots:
             owners[slot] = member.node.node_id
+    for first, last in runs(_dead_slots(status)):
+        owners[first : last + 1] = [_DEAD] * (last + 1 - first)
+    marks = {**marks, _DEAD: Span(_DEAD, "lost")}
     parts = [range(at * SLOT_COUNT // width, (at + 1) * SLOT_COUNT // width) for at in range(width)]
     shown = [_owner_of_most([owners[slot] for slot in part]) for part in parts]
     bar: Line = []
@@ -138,8 +165,10 @@ def _slot_bar(status: Status, marks: dict[str, Span], width: int) -> list[Line]:
 
 
 def _owner_of_most(owners: list[str | None]) -> str | None:
-    # One character of the slot bar stands for many slots. Show it as unassigned if any of them has no owner.
-    return None if None in owners else max(set(owners), key=owners.count)
+    # One character of the slot bar stands for many slots. If any of them is not served, show that.
+    if None in owners:
+        return None
+    return _DEAD if _DEAD in owners else max(set(owners), key=owners.count)
 
 
 def _run_start(owners: Sequence[str | None], part: range, owner: str | None) -> int:
@@ -203,8 +232,9 @@ def _work(status: Status, member: Member, primary: Member | None) -> Span:
         return Span(str(lag or ""), "good" if lag is not None and lag.is_small else "warn")
     if not member.slots:
         return Span("no slots" if status.is_cluster else "", "dim")
-    runs = [str(first) if first == last else f"{first}-{last}" for first, last in member.slots]
-    return Span(", ".join(runs))
+    return Span(
+        ", ".join([str(first) if first == last else f"{first}-{last}" for first, last in member.slots])
+    )
 
 
 def _figure(member: Member, figure: Callable[[Answers], str]) -> Span:
@@ -270,9 +300,11 @@ def _laid_out(columns: Sequence[Column], width: int) -> list[Line]:
 
 
 def _problems(problems: Iterable[str], width: int) -> list[Line]:
-    lines: list[Line] = []
-    for problem in problems:
-        first, *rest = textwrap.wrap(problem, max(width - 2, 20)) or [""]
-        lines.append([Span("! ", "bad"), Span(first)])
-        lines += [[Span("  " + text)] for text in rest]
-    return lines
+    return [line for problem in problems for line in _wrapped(Span("! ", "bad"), Span(problem), width)]
+
+
+def _wrapped(lead: Span, body: Span, width: int) -> list[Line]:
+    """`body` on as many lines as it needs, the first after `lead` and the others indented as far."""
+    texts = textwrap.wrap(body.text, max(width - len(lead.text), 20), break_on_hyphens=False)
+    indent = Span(" " * len(lead.text))
+    return [[indent if at else lead, Span(text, body.style)] for at, text in enumerate(texts)]

@@ -33,6 +33,7 @@ class Node:
     migrating: dict[int, str] = field(default_factory=dict)
     importing: dict[int, str] = field(default_factory=dict)
     replica_count: int = 0
+    ping_sent_ms: int = 0
 
     def __str__(self) -> str:
         return str(self.address)
@@ -73,7 +74,7 @@ def _parse_line(line: str) -> Node:
     address = parse_address(fields[1]) if len(fields) >= _FIELDS_BEFORE_SLOTS else None
     if address is None:
         raise AdminError("Error: invalid CLUSTER NODES reply")
-    node_id, _, flags, primary_id, _, _, epoch, link, *slots = fields
+    node_id, _, flags, primary_id, ping_sent, _, epoch, link, *slots = fields
     names = tuple(flags.split(","))
     node = Node(
         address=address,
@@ -82,6 +83,7 @@ def _parse_line(line: str) -> Node:
         primary_id=primary_id if "slave" in names else None,
         config_epoch=int(epoch),
         is_linked=link != "disconnected",
+        ping_sent_ms=int(ping_sent) if ping_sent.isdecimal() else 0,
     )
     for word in slots:
         _read_slots(node, word)

@@ -8,6 +8,7 @@ import os
 import shutil
 import sys
 import textwrap
+import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -18,11 +19,12 @@ from pyredis_cluster.admin.errors import AdminError, NotRedisError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink
 from pyredis_cluster.admin.observing import Observer
 from pyredis_cluster.admin.status import Status
-from pyredis_cluster.admin.status_drawing import Line, Span, draw, plain
+from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_story, plain
 from pyredis_cluster.admin.status_report import as_json
 from pyredis_cluster.cli.cluster_runner import PASSWORD_VARIABLE
 from pyredis_cluster.cli.keys import pressed_keys
 from pyredis_cluster.cli.printable import printable
+from pyredis_cluster.diagnosis.story import Entry, Story
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -104,16 +106,24 @@ def _explained(error: AdminError) -> str:
     return str(error)
 
 
+def _follow(story: Story, status: Status | str) -> list[Entry]:
+    return [] if isinstance(status, str) else story.follow(status.survey, time.time())
+
+
 def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> None:
+    story = Story()
     with pressed_keys() as wait:
         while True:
             status = _look(observer)
+            news = _follow(story, status)
             if is_json:
                 shown = {"ok": False, "error": status} if isinstance(status, str) else as_json(status)
-                click.echo(json.dumps(shown))
+                click.echo(json.dumps(shown | {"story": [entry.text for entry in news]}))
+            elif isinstance(status, str):
+                click.echo(_for_pipe(f"{status}\n"))
             else:
-                text = f"{status}\n" if isinstance(status, str) else plain(draw(status, _width()))
-                click.echo(_for_pipe(text))
+                lines = [*draw_story(news, _width()), *draw(status, _width(), story.moves.running)]
+                click.echo(_for_pipe(plain(lines)))
             if wait(interval_s) in ("q", "Q"):
                 return
 
@@ -123,19 +133,25 @@ def _watch_screen(observer: Observer, interval_s: float) -> None:
 
     console = _console()
     last: list[Line] = []
+    story = Story()
     with (
         Live(console=console, screen=True, auto_refresh=False) as live,
         pressed_keys() as wait,
     ):
         while True:
             status = _look(observer)
+            _follow(story, status)
             if isinstance(status, str):
                 said = [[Span(text, "bad")] for text in textwrap.wrap(status, console.width)]
                 # Show the last known state in grey, so that nobody takes it for the present one.
                 old: list[Line] = [[Span(span.text, "dim") for span in line] for line in last]
                 lines: list[Line] = [*said, [], *([[Span("Last seen:", "dim")], *old] if old else [])]
             else:
-                lines = last = draw(status, console.width)
+                lines = last = draw(status, console.width, story.moves.running)
+            # The story gets the lines that the picture and the hint leave free.
+            room = console.height - len(lines) - 3
+            if story.entries and room > 0:
+                lines = [*lines, [], *draw_story(story.entries, console.width)[-room:]]
             live.update(_as_text(_cut(lines, console.height, interval_s)), refresh=True)
             if wait(interval_s) in ("q", "Q"):
                 return

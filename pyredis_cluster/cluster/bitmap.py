@@ -9,12 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyredis_cluster.cluster.wire import SLOT_BITMAP_BYTES
-
-_MANY_RUNS = 24
-"""After finding this many ranges of set bits, `runs` switches from integer arithmetic to text search.
-
-For many ranges, searching a string of binary digits is faster.
-"""
+from pyredis_cluster.protocol.slot_ranges import runs as runs
 
 
 def to_int(bitmap: bytes | bytearray) -> int:
@@ -47,32 +42,3 @@ def bits(value: int) -> Iterator[int]:
 def ranges(bitmap: bytes | bytearray) -> list[tuple[int, int]]:
     """The slots of a bitmap as ranges (first, last), ascending."""
     return runs(to_int(bitmap))
-
-
-def runs(value: int) -> list[tuple[int, int]]:
-    """The ranges (first, last) of set bits, ascending. O(bits of `value` + ranges)."""
-    # `edges` has a bit for the first position of each range, and for the position behind its last.
-    edges = value ^ value << 1
-    found: list[tuple[int, int]] = []
-    while edges:
-        if len(found) == _MANY_RUNS:
-            return _runs_of_digits(f"{value:b}"[::-1])
-        behind = edges.bit_length() - 1
-        edges ^= 1 << behind
-        first = edges.bit_length() - 1
-        edges ^= 1 << first
-        found.append((first, behind - 1))
-    return found[::-1]
-
-
-def _runs_of_digits(digits: str) -> list[tuple[int, int]]:
-    """The ranges (first, last) of ones in `digits`, whose first digit is bit 0."""
-    found = []
-    first = digits.find("1")
-    while first >= 0:
-        behind = digits.find("0", first)
-        if behind < 0:
-            behind = len(digits)
-        found.append((first, behind - 1))
-        first = digits.find("1", behind)
-    return found

@@ -12,6 +12,11 @@ Ranges = Sequence[tuple[int, int]]
 """Pairs of a first and a last slot."""
 
 _INVALID_SLOT = CommandError("ERR Invalid or out of range slot")
+_MANY_RUNS = 24
+"""After finding this many ranges of set bits, `runs` switches from integer arithmetic to text search.
+
+For many ranges, searching a string of binary digits is faster.
+"""
 
 
 def slot_number(word: bytes) -> int:
@@ -32,6 +37,40 @@ def ranges_of(slots: Iterable[int]) -> list[tuple[int, int]]:
         first = ranges.pop()[0] if ranges and ranges[-1][1] == slot - 1 else slot
         ranges.append((first, slot))
     return ranges
+
+
+def bits_of(ranges: Ranges) -> int:
+    """The integer whose bit n is set if slot n is in the ranges, which must not overlap."""
+    return sum([(2 << last) - (1 << first) for first, last in ranges])
+
+
+def runs(value: int) -> list[tuple[int, int]]:
+    """The ranges (first, last) of set bits, ascending. O(bits of `value` + ranges)."""
+    # `edges` has a bit for the first position of each range, and for the position behind its last.
+    edges = value ^ value << 1
+    found: list[tuple[int, int]] = []
+    while edges:
+        if len(found) == _MANY_RUNS:
+            return _runs_of_digits(f"{value:b}"[::-1])
+        behind = edges.bit_length() - 1
+        edges ^= 1 << behind
+        first = edges.bit_length() - 1
+        edges ^= 1 << first
+        found.append((first, behind - 1))
+    return found[::-1]
+
+
+def _runs_of_digits(digits: str) -> list[tuple[int, int]]:
+    """The ranges (first, last) of ones in `digits`, whose first digit is bit 0."""
+    found = []
+    first = digits.find("1")
+    while first >= 0:
+        behind = digits.find("0", first)
+        if behind < 0:
+            behind = len(digits)
+        found.append((first, behind - 1))
+        first = digits.find("1", behind)
+    return found
 
 
 def parse_ranges(words: Sequence[bytes]) -> Ranges:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, cast
 
@@ -18,7 +18,14 @@ from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.membership import introduce, promote, replace_in_cluster
 from pyredis_cluster.testing.node import Surroundings, until
-from pyredis_cluster.testing.obstacles import View, are_caught_up, first_view, is_unchanged, obstacles
+from pyredis_cluster.testing.obstacles import (
+    View,
+    are_caught_up,
+    explained,
+    first_view,
+    is_ready,
+    is_unchanged,
+)
 from pyredis_cluster.testing.settings import (
     DirectiveValue,
     set_password_of_replicas,
@@ -429,10 +436,7 @@ class Cluster(Hosted[ClusterNode]):
         try:
             await until(self._is_ready, limit_s, "the cluster is ready")
         except TimeoutError as error:
-            raise TimeoutError(f"{error}; {'; '.join(self._obstacles())}") from None
+            raise explained(error, self.nodes) from None
 
     def _is_ready(self) -> bool:
-        return next(self._obstacles(), None) is None
-
-    def _obstacles(self) -> Iterator[str]:
-        return obstacles([node for node in self.nodes if node.is_up and not node.is_paused])
+        return is_ready(self.nodes)

@@ -1,4 +1,4 @@
-"""The reasons why a cluster, or a primary with its replicas and sentinels, is not ready."""
+"""Whether a cluster or a sentinel group is ready. If it is not, the package `diagnosis` says why."""
 
 from __future__ import annotations
 
@@ -19,68 +19,73 @@ View = dict[str, tuple[str, bytes | bytearray]]
 """For the id of each node, the id of its primary and its slots."""
 
 
-def obstacles(nodes: Sequence[Member]) -> Iterator[str]:
-    """Yield each reason why a cluster is not ready, such as unserved slots or replicas out of sync.
+def is_ready(nodes: Iterable[Member]) -> bool:
+    """Whether a cluster, or a primary with its replicas and sentinels, is ready.
 
-    `nodes` are its running nodes. Nodes that are down do not count, even if the others still wait for them.
+    Nodes that are down or paused do not count, even if the others still wait for them.
     """
-    drivers = [driver_of(node) for node in nodes]
-    served = sum(driver.core.state.myself.slot_count for driver in drivers)
-    if served != SLOT_COUNT:
-        yield f"{served} of {SLOT_COUNT} slots are served by the nodes that run"
-    if len({view_of(node) for node in nodes}) > 1:
-        yield "the nodes do not agree on roles and slots"
-    for node, driver in zip(nodes, drivers, strict=True):
-        if not driver.core.ok:
-            yield f"{node.host}:{node.port} takes the cluster for failed"
-        if not is_in_sync(driver):
-            yield f"{node.host}:{node.port} is not in sync with its primary"
-        if driver.is_replica and driver.core.state.manual_failover is not None:
-            yield f"{node.host}:{node.port} is in a manual failover"
-
-
-def group_obstacles(nodes: Sequence[Member]) -> Iterator[str]:
-    """Yield each reason why a primary with its replicas and sentinels is not ready.
-
-    `nodes` are those that run. Sentinels must have finished all failovers, and reach all of these nodes.
-    """
-    servers = [node for node in nodes if not node.server.config.is_sentinel]
-    primaries = [node for node in servers if node.server.replication_roles.primary is None]
-    if len(primaries) != 1:
-        yield f"{len(primaries)} of the servers that run are primaries"
-        return
-    replicas = [node for node in servers if node is not primaries[0]]
-    for node in replicas:
-        if not follows(node, primaries[0]):
-            yield f"{node.host}:{node.port} is not in sync with the primary"
-    ports, other_count = [each.port for each in replicas], len(nodes) - len(servers) - 1
-    for node in nodes:
-        sentinel = node.server.sentinel
-        if sentinel is not None and not any(
-            _knows(master, primaries[0].port, ports, other_count)
-            for master in sentinel.core.state.masters.values()
-        ):
-            yield f"the sentinel {node.host}:{node.port} does not know the present roles, or reach all nodes"
-
-
-def obstacles_of_any(nodes: Iterable[Member]) -> Iterator[str]:
-    """`obstacles` or `group_obstacles`, as these nodes need. Those that are down or paused do not count."""
     awake = [node for node in nodes if node.is_up and not node.server.freezer.is_paused]
     if any(node.server.loading.is_active or not _has_begun(node) for node in awake):
-        return iter(["a node is starting"])
-    return obstacles(awake) if any(node.server.cluster for node in awake) else group_obstacles(awake)
+        return False
+    return _is_cluster_ready(awake) if any(node.server.cluster for node in awake) else _is_group_ready(awake)
 
 
 def _has_begun(node: Member) -> bool:
     return node.server.cluster is not None or not node.server.config.flag("cluster-enabled")
 
 
+def _is_cluster_ready(nodes: Sequence[Member]) -> bool:
+    """Whether the nodes serve all slots, agree on roles and slots, and have their replicas in sync."""
+    drivers = [driver_of(node) for node in nodes]
+    return (
+        sum(driver.core.state.myself.slot_count for driver in drivers) == SLOT_COUNT
+        and all(driver.core.ok and is_in_sync(driver) for driver in drivers)
+        and not any(driver.is_replica and driver.core.state.manual_failover for driver in drivers)
+        and len({view_of(node) for node in nodes}) == 1
+    )
+
+
+def _is_group_ready(nodes: Sequence[Member]) -> bool:
+    """Whether all servers follow one primary, and all sentinels know that and reach all of these nodes."""
+    servers = [node for node in nodes if not node.server.config.is_sentinel]
+    primaries = [node for node in servers if node.server.replication_roles.primary is None]
+    if len(primaries) != 1:
+        return False
+    replicas = [node for node in servers if node is not primaries[0]]
+    ports, other_count = [each.port for each in replicas], len(nodes) - len(servers) - 1
+    watched = [node.server.sentinel.core.state.masters for node in nodes if node.server.sentinel is not None]
+    return all(follows(node, primaries[0]) for node in replicas) and all(
+        any(_knows(master, primaries[0].port, ports, other_count) for master in masters.values())
+        for masters in watched
+    )
+
+
+def obstacles(nodes: Sequence[Member]) -> Iterator[str]:
+    """Yield each reason why these nodes are not ready, the most important first; none if they are ready."""
+    if not is_ready(nodes):
+        yield from troubles(nodes) or ["A node is starting, or has not heard of the present roles yet."]
+
+
+def troubles(nodes: Iterable[Member]) -> list[str]:
+    """A sentence for each thing that is wrong with a cluster or group, the most important first."""
+    # Imported here, because only tests that fail need them.
+    from pyredis_cluster.diagnosis.reasons import reasons
+    from pyredis_cluster.testing.surveying import survey_of
+
+    return [reason.text for reason in reasons(survey_of(nodes)) if reason.level != "good"]
+
+
+def explained(error: TimeoutError, nodes: Iterable[Member]) -> TimeoutError:
+    """The error of a wait for `nodes`, with their obstacles."""
+    return TimeoutError(" ".join([f"{error}.", *obstacles(list(nodes))]))
+
+
 async def until_ready(nodes: Callable[[], Iterable[Member]], limit_s: float) -> None:
-    """Wait until `obstacles_of_any` finds nothing. Raises TimeoutError, which names the obstacles."""
+    """Wait until the nodes are ready. Raises TimeoutError, which names the obstacles."""
     try:
-        await until(lambda: not any(obstacles_of_any(nodes())), limit_s, "the nodes are ready")
+        await until(lambda: is_ready(nodes()), limit_s, "the nodes are ready")
     except TimeoutError as error:
-        raise TimeoutError("; ".join([str(error), *obstacles_of_any(nodes())])) from None
+        raise explained(error, nodes()) from None
 
 
 def follows(node: Member, primary: Member) -> bool:

@@ -1,4 +1,4 @@
-"""The events and logs of the servers of a failed test, for its report."""
+"""The state, events and logs of the servers of a failed test, for its report."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any
 
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import LoopThread
+from pyredis_cluster.testing.obstacles import troubles
 from pyredis_cluster.testing.remote import RemoteHosted
 
 
@@ -27,12 +28,9 @@ def sections(
     for servers, thread in told.items():
         # Skip servers that have been stopped: reading their events and logs raises RuntimeError.
         with contextlib.suppress(RuntimeError):
-            story, log = _texts(servers) if thread is None else thread.call(_texts, servers)
-            name = type(servers).__name__
-            yield from (
-                (f"{name} {title}", text) for title, text in (("events", story), ("log", log)) if text
-            )
+            texts = _texts(servers) if thread is None else thread.call(_texts, servers)
+            yield from ((f"{type(servers).__name__} {title}", text) for title, text in texts.items() if text)
 
 
-def _texts(servers: Hosted[Any]) -> tuple[str, str]:
-    return servers.story, servers.log
+def _texts(servers: Hosted[Any]) -> dict[str, str]:
+    return {"state": "\n".join(troubles(servers.nodes)), "events": servers.story, "log": servers.log}

@@ -14,7 +14,7 @@ from pyredis_cluster.testing.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.node import Node, Surroundings, until
-from pyredis_cluster.testing.obstacles import are_caught_up, follows, group_obstacles
+from pyredis_cluster.testing.obstacles import are_caught_up, explained, follows, is_ready
 from pyredis_cluster.testing.settings import (
     DirectiveValue,
     directive_text,
@@ -327,9 +327,13 @@ class SentinelGroup(Hosted[Node]):
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
 
-        Nodes that are down or paused are ignored. Raises TimeoutError after `limit_s` seconds.
+        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
+        `limit_s` seconds.
         """
-        await self._until(self._is_ready, limit_s, "the sentinels agree, and the replicas are in sync")
+        try:
+            await self._until(self._is_ready, limit_s, "the sentinels agree, and the replicas are in sync")
+        except TimeoutError as error:
+            raise explained(error, self.nodes) from None
 
     async def _until(self, holds: Callable[[], bool], limit_s: float, what: str) -> None:
         """Wait for a condition. The sentinels hurry meanwhile, except during an outage."""
@@ -349,7 +353,7 @@ class SentinelGroup(Hosted[Node]):
             hurry(False)
 
     def _is_ready(self) -> bool:
-        return bool(self._awake(self.sentinels)) and not any(group_obstacles(self._awake(self.nodes)))
+        return bool(self._awake(self.sentinels)) and is_ready(self.nodes)
 
     def _master(self, sentinel: SentinelNode) -> Master:
         return sentinel.view.masters[self.master_name.encode()]

@@ -108,7 +108,7 @@ class TestWait:
     def test_names_the_obstacle_after_the_time_limit(self, ports: list[int], control: RawClient) -> None:
         for port in (ports[1], ports[4]):
             control.call("FAULT", "NODE", port, "KILL")
-        assert b"10922 of 16384 slots are served" in control.call("FAULT", "WAIT", 20)
+        assert b"and its replica 127.0.0.1:%d is down." % ports[4] in control.call("FAULT", "WAIT", 20)
 
     def test_outlasts_a_manual_failover_of_its_own_node(self, ports: list[int], control: RawClient) -> None:
         assert ask(ports[3], "CLUSTER", "FAILOVER") == OK
@@ -212,7 +212,7 @@ class TestOtherNodesOfUp:
             assert control.call("FAULT", "RESET") == OK
             assert control.call("DBSIZE") == b":0\r\n"
             control.call("FAULT", "NODE", ports[0], "KILL")
-            assert b"0 of the servers that run are primaries" in control.call("FAULT", "WAIT", 1)
+            assert b"is down. The sentinels suspect it after" in control.call("FAULT", "WAIT", 1)
             assert control.call("FAULT", "RESET") == OK
             assert control.call("FAULT", "WAIT", 0) == OK
             assert [role(port) for port in ports[:3]] == [b"master", b"slave", b"slave"]

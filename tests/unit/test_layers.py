@@ -31,6 +31,7 @@ LAYERS = (
     ("persistence",),
     ("keyspace",),
     ("config",),
+    ("diagnosis",),
     ("protocol",),
     ("system", "socket_errors", "version", "moved", "module_finder"),
 )
@@ -273,7 +274,9 @@ def test_administration_is_a_client_that_uses_no_part_of_a_server(imports: list[
     own = {
         each.module.rpartition(".")[0] for each in imports if each.layer == "admin" and each.imported_layer
     }
-    others = {module for module in own if not module.startswith(f"{PACKAGE}.admin.")}
+    others = {
+        module for module in own if not module.startswith((f"{PACKAGE}.admin.", f"{PACKAGE}.diagnosis."))
+    }
     assert others == {
         f"{PACKAGE}.{name}" for name in ("protocol.slots", "protocol.slot_ranges", "socket_errors")
     }

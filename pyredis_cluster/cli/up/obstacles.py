@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.sentinel.instance import DOWN
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -30,25 +29,11 @@ class Obstacle(NamedTuple):
 
 def obstacle_of(server: Server) -> str:
     """What fails for `server` now; empty if nothing does, or if it only has to wait, as for a full sync."""
-    if server.sentinel is not None:
-        for primary in server.sentinel.core.state.masters.values():
-            for each in (primary, *primary.replicas.values(), *primary.sentinels.values()):
-                if each.flags & DOWN:
-                    return f"gets no answer from the server on port {each.address.port}"
-            for each in (primary, *primary.replicas.values()):
-                if not each.info_ms:
-                    return f"gets no reply to INFO from the server on port {each.address.port}"
-        return ""
-    roles = server.replication_roles
-    if roles.primary is not None and not roles.is_link_up:
-        is_retrying = roles.link_history.current_attempts > 1 and roles.link_state == "handshake"
-        if is_retrying or roles.link_state in ("connect", "connecting"):
-            return "cannot replicate its primary {}:{}".format(*roles.primary)
-    if server.cluster is not None:
-        for other in server.cluster.core.state.nodes.values():
-            if other.ping_sent_ms and other.ping_sent_ms >= other.data_received_ms:
-                return f"gets no answer from {other.ip}:{other.bus_port} on the cluster bus"
-    return ""
+    # Imported here, because most starts are over before anybody asks.
+    from pyredis_cluster.diagnosis.reasons import hindrance
+    from pyredis_cluster.testing.surveying import facts_of
+
+    return hindrance(facts_of(server))
 
 
 async def unless_hindered(

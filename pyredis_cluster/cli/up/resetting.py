@@ -10,7 +10,7 @@ from pyredis_cluster.cli.up.member import LocalNode
 from pyredis_cluster.server.groups.readiness import driver_of
 from pyredis_cluster.testing.clearing import clear
 from pyredis_cluster.testing.node import until
-from pyredis_cluster.testing.obstacles import are_caught_up, first_view, is_unchanged, obstacles_of_any
+from pyredis_cluster.testing.obstacles import are_caught_up, first_view, is_ready, is_unchanged
 
 _CAUGHT_UP_S = 30.0
 
@@ -36,7 +36,7 @@ class FirstState:
         sentinels = [node.server.sentinel for node in nodes if node.server.sentinel is not None]
         return (
             nodes[0].server.replication_roles.primary is None
-            and not any(obstacles_of_any(nodes))
+            and is_ready(nodes)
             and not any(sentinel.core.state.current_epoch for sentinel in sentinels)
         )
 

@@ -109,10 +109,14 @@ def test_what_is_wrong() -> None:
     )
     assert plain(draw(status, 64)) == (
         """\
-cluster ok · 2 primaries, 2 replicas · 16284 of 16384 slots
-0 keys · epoch 6 · seen from 127.0.0.1:7000
+cluster ok · 2 primaries, 2 replicas
+7900 of 16384 slots served · 0 keys · epoch 6
+seen from 127.0.0.1:7000
+No failover: 1 of 2 primaries can vote, and 2 are needed.
+Bring a primary back, or send CLUSTER FAILOVER TAKEOVER to a
+replica of one that is missing.
 
-·AAAAAAAAAAAAAAAAAAAAAAAAAAAAAABBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBB
+·AAAAAAAAAAAAAAAAAAAAAAAAAAAAAA!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!
 100                            8000                        16383
 
    node              slots, replication  keys  ops/s  memory
@@ -302,12 +306,12 @@ def test_letters_stay_with_their_nodes() -> None:
     replies: dict[str, Reply] = {"INFO": INFO, "CLUSTER INFO": CLUSTER_INFO}
     nodes = Nodes(at_7000=replies)
     observer = Observer(nodes.dial, address(7000))
-    for slots in (("0-99", "100-16383"), ("1-99", "0 100-16383")):
+    for slots in (("0-99", "100-16383"), ("", "0-16383"), ("1-99", "0 100-16383")):
         replies["CLUSTER NODES"] = (lines % slots).encode()
         status = observer.look()
         observer.close()
         assert status.letters == {A: 0, B: 1}
-        assert [line[:18] for line in plain(draw(status, 80)).splitlines() if line[1:6] == "  127"] == [
-            "A  127.0.0.1:7000 ",
-            "B  127.0.0.1:7001 ",
-        ]
+    assert [line[:18] for line in plain(draw(status, 80)).splitlines() if line[1:6] == "  127"] == [
+        "A  127.0.0.1:7000 ",
+        "B  127.0.0.1:7001 ",
+    ]

@@ -90,6 +90,38 @@ def test_watching_when_all_nodes_end(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
+def test_watching_tells_the_story_and_the_reason(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Cluster(node_timeout_ms=1000) as cluster:
+        a, b, c, d = cluster.nodes[:4]
+        steps = [
+            lambda: cluster.move_slots(range(5), b),
+            lambda: (a.kill(), cluster.clock.advance(5)),
+            lambda: (b.kill(), c.kill(), cluster.clock.advance(5)),
+        ]
+
+        def wait(interval_s: float) -> str:
+            if not steps:
+                return "q"
+            steps.pop(0)()
+            return ""
+
+        monkeypatch.setenv("COLUMNS", "150")
+        monkeypatch.setattr(status, "pressed_keys", lambda: contextlib.nullcontext(wait))
+        assert run_subcommand(["status", a.address, "--watch"]) == 0
+        # Each part ends with the story and the headline of the next picture.
+        _, _, moving, replaced, down = capsys.readouterr().out.split(" seen from ")
+        assert f"> 5 slots moved from {a.address} to {b.address} so far" in moving
+        assert f"{a.address} does not answer." in moving
+        assert " vote in epoch " in moving
+        assert f"{d.address} takes over slots 5-5460." in moving
+        assert f"\nD  {d.address}" in replaced
+        assert "5456 of 16384 slots served" in replaced
+        assert "No failover: 1 of 3 primaries can vote, and 2 are needed." in down
+        assert "DDD!!!" in down
+
+
 def test_a_missing_password(capsys: pytest.CaptureFixture[str]) -> None:
     with Cluster(primaries=1, replicas_per_primary=0, config={"requirepass": "x"}) as cluster:
         host, port = cluster.addresses[0]

@@ -204,7 +204,7 @@ class TestCluster:
             cluster.replicas[1].faults.wire(wires="replication", blocks_in=True)
             with pytest.raises(TimeoutError) as told:
                 await cluster.wait_ready(limit_s=0.1)
-            assert "not within 0.1 s: the cluster is ready; 10923 of 16384 slots are served" in str(
+            assert f"within 0.1 s: the cluster is ready. {cluster.nodes[0].address} is down." in str(
                 told.value
             )
             assert f"{cluster.replicas[1].address} is not in sync with its primary" in str(told.value)

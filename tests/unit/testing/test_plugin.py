@@ -109,6 +109,8 @@ def test_report_of_a_failure_has_events_and_logs(pytester: pytest.Pytester) -> N
         def test_fails(redis_cluster):
             redis_cluster.nodes[0].faults.error("BUSY later")
             redis_cluster.nodes[1].restart()
+            redis_cluster.nodes[1].kill()
+            redis_cluster.nodes[2].kill()
             assert False
 
         def test_fails_alone(redis_server):
@@ -128,6 +130,7 @@ def test_report_of_a_failure_has_events_and_logs(pytester: pytest.Pytester) -> N
     result.stdout.fnmatch_lines(
         ["*- Cluster events -*", "*BUSY later*", "*- Cluster log -*", "*Ready to accept connections*"]
     )
+    result.stdout.fnmatch_lines(["*- Cluster state -*", "No failover: 1 of 3 primaries can vote*"])
     # Nothing happened on `redis_server` during its test, so the report has no section about it.
     result.stdout.no_fnmatch_line("*- Server *")
     assert result.stdout.str().count("Ready to accept connections") == 2

@@ -1,0 +1,94 @@
+"""Why a primary outside a cluster is not replaced by its sentinels, or why it has a rival."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyredis_cluster.diagnosis.outlook import Outlook
+from pyredis_cluster.diagnosis.reason import Reason
+from pyredis_cluster.diagnosis.survey import Belief
+from pyredis_cluster.diagnosis.wording import agreeing, counted, seconds
+
+
+def _primary(outlook: Outlook) -> Belief | None:
+    return next((each for each in outlook.known if each.role == "primary"), None)
+
+
+def group_well(outlook: Outlook) -> Reason:
+    """The sentence for a group in which nothing is wrong."""
+    primary = _primary(outlook)
+    if primary is None:
+        return Reason("ok", "good", f"{outlook.viewer.address} watches no primary.")
+    count = len(outlook.replicas_of(primary))
+    replicas = f"{counted(count, 'replica')} in sync" if count else "no replica"
+    watched = f", watched by {counted(len(outlook.voters), 'sentinel')}" if outlook.voters else ""
+    return Reason("ok", "good", f"{outlook.name(primary)} is the primary, with {replicas}{watched}.")
+
+
+def group_reasons(outlook: Outlook) -> Iterator[Reason]:
+    """All that is wrong with the primary."""
+    primary = _primary(outlook)
+    if primary is None:
+        return
+    name = outlook.name(primary)
+    leader = next((node for node in outlook.survey.running if node.is_failing_over), None)
+    if outlook.is_missing(primary):
+        lead = f"No failover: {name} {outlook.absence(primary)}, and"
+        obstacle = _no_vote(outlook, lead) or _no_candidate(outlook, primary, lead)
+        yield obstacle or _progress(outlook, primary, is_led=leader is not None)
+    elif leader is not None:
+        yield Reason("election", "warn", f"The sentinel {leader.address} is carrying out a failover.")
+    else:
+        for node in outlook.survey.running:
+            if node.role == "primary" and node.node_id != primary.node_id:
+                text = (
+                    f"{node.address} acts as a primary, but the sentinels have chosen {name}. Its writes will"
+                    " be lost when they make it a replica."
+                )
+                yield Reason("two-views", "bad", text)
+
+
+def _no_vote(outlook: Outlook, lead: str) -> Reason | None:
+    if not outlook.voters:
+        remedy = "REPLICAOF NO ONE promotes a replica."
+        return Reason("no-sentinel", "bad", f"{lead} without sentinels nothing replaces it.", remedy)
+    quorum = outlook.viewer.rules.quorum
+    needed = max(quorum, outlook.needed)
+    if len(outlook.able_voters) >= needed:
+        return None
+    rule = "the quorum" if quorum >= outlook.needed else "a majority"
+    text = (
+        f"No failover: {len(outlook.able_voters)} of {counted(len(outlook.voters), 'sentinel')} can vote, and"
+        f" {needed} {agreeing(needed, 'is', 'are')} needed ({rule})."
+    )
+    return Reason("no-majority", "bad", text, "Bring a sentinel back, or send SENTINEL FAILOVER to one.")
+
+
+def _no_candidate(outlook: Outlook, primary: Belief, lead: str) -> Reason | None:
+    replicas = outlook.replicas_of(primary)
+    present = [each for each in replicas if not outlook.is_missing(each)]
+    if not replicas:
+        return Reason("no-replica", "bad", f"{lead} the sentinels know no replica of it.")
+    if not present:
+        return Reason("replica-missing", "bad", f"{lead} the sentinels reach none of its replicas.")
+    if not any(each.may_take_over for each in present):
+        return Reason("failover-off", "bad", f"{lead} its replicas have replica-priority 0.")
+    return None
+
+
+def _progress(outlook: Outlook, primary: Belief, *, is_led: bool) -> Reason:
+    name, rules = outlook.name(primary), outlook.viewer.rules
+    if is_led or primary.doubt == "failed":
+        text = f"{name} has failed. The sentinels elect a leader, which promotes a replica."
+        return Reason("election", "bad", text)
+    if doubters := outlook.doubters(primary):
+        text = (
+            f"{name} is suspected by {doubters} of {len(outlook.voters)} sentinels. It counts as failed once"
+            f" {rules.quorum} have told each other (the quorum)."
+        )
+        return Reason("suspected", "bad", text)
+    text = (
+        f"{name} {outlook.absence(primary)}. The sentinels suspect it after a silence of"
+        f" {seconds(rules.timeout_ms)} (down-after-milliseconds)."
+    )
+    return Reason("waiting", "bad", text)

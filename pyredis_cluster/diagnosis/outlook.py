@@ -1,0 +1,110 @@
+"""The conclusions that one node's view allows, given what the other nodes say about themselves."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from pyredis_cluster.diagnosis.lag import Lag
+from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
+from pyredis_cluster.protocol.slots import SLOT_COUNT
+
+ALL_SLOTS: Final = (1 << SLOT_COUNT) - 1
+
+
+class Transfer(NamedTuple):
+    """An open slot with the names of its two nodes, and the number of its keys on each, if known."""
+
+    slot: int
+    source: str
+    target: str
+    keys_left: int | None
+    keys_moved: int | None
+
+
+class Outlook:
+    """The cluster or group as `viewer` sees it.
+
+    `voters` are the primaries with slots, or the sentinels. `needed` is their majority.
+    """
+
+    def __init__(self, survey: Survey, viewer: Facts) -> None:
+        self.survey = survey
+        self.viewer = viewer
+        self.name = survey.name
+        self.known = list(viewer.beliefs.values())
+        self.voters = [each for each in self.known if each.slots or each.role == "sentinel"]
+        self.voters.sort(key=lambda each: (each.slots & -each.slots, each.address))
+        self.needed = len(self.voters) // 2 + 1
+        self.able_voters = [each for each in self.voters if not self.is_missing(each)]
+
+    @property
+    def has_majority(self) -> bool:
+        """Whether the viewer reaches enough voters for an election."""
+        return len(self.able_voters) >= self.needed
+
+    def is_missing(self, belief: Belief) -> bool:
+        """Whether a node is down, or out of the viewer's reach.
+
+        It is not enough that a poll has failed, since the other nodes may well reach the node.
+        """
+        node = self.survey.facts_of(belief)
+        if self.viewer.misses(belief):
+            return True
+        if node is None or node.is_up:
+            return False
+        return node.state != "unreachable" or bool(belief.silent_ms) or not self.voters
+
+    def absence(self, belief: Belief) -> str:
+        """What is the matter with a missing node, such as `is down`."""
+        node = self.survey.facts_of(belief)
+        if node is None:
+            return "is gone"
+        phrases = {"up": "is cut off", "unreachable": "does not answer"}
+        return phrases.get(node.state, f"is {node.state}")
+
+    def doubters(self, belief: Belief) -> int:
+        """How many of the able voters suspect a node, or take it for failed."""
+        views = [node.beliefs for each in self.able_voters if (node := self.survey.facts_of(each))]
+        return sum([bool(view[belief.node_id].doubt) for view in views if belief.node_id in view])
+
+    def replicas_of(self, primary: Belief) -> list[Belief]:
+        """The replicas of a primary, sorted by address."""
+        return sorted([each for each in self.known if each.primary_id == primary.node_id], key=self.name)
+
+    @property
+    def unowned(self) -> int:
+        """The slots that have no owner, as a bit set."""
+        slots = ALL_SLOTS
+        for each in self.voters:
+            slots &= ~each.slots
+        return slots
+
+    @property
+    def dead(self) -> int:
+        """The slots whose owner is missing, as a bit set."""
+        return sum([each.slots for each in self.voters if self.is_missing(each)])
+
+    def lagging(self) -> list[tuple[Belief, Lag]]:
+        """The replicas that answer, but are not in sync with a known primary."""
+        replicas = [each for each in self.known if each.primary_id in self.viewer.beliefs]
+        lags = [(each, self.survey.lag(each)) for each in sorted(replicas, key=self.name)]
+        return [(each, lag) for each, lag in lags if lag is not None and not lag.is_small]
+
+    def dissenters(self) -> list[Facts]:
+        """The nodes that see other owners of slots than most nodes do."""
+        camps: dict[object, list[Facts]] = {}
+        for node in self.survey.running:
+            if node.owners:
+                camps.setdefault(node.owners, []).append(node)
+        return [node for camp in sorted(camps.values(), key=len, reverse=True)[1:] for node in camp]
+
+    def transfers(self) -> list[Transfer]:
+        """The open slots of all primaries, in their order."""
+        keys: dict[tuple[int, str, str], dict[bool, int | None]] = {}
+        for node in self.survey.running:
+            # Valkey's replicas repeat the open slots of their primaries.
+            for slot, is_migrating, other_id, count in node.open_slots if node.link is None else ():
+                other = self.survey.name_of(other_id)
+                ends = (node.address, other) if is_migrating else (other, node.address)
+                keys.setdefault((slot, *ends), {})[is_migrating] = count
+        return [Transfer(*way, counts.get(True), counts.get(False)) for way, counts in sorted(keys.items())]

@@ -1,0 +1,73 @@
+"""Why a cluster or a sentinel group is in its state: the one source of these sentences."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyredis_cluster.diagnosis.cluster_reasons import cluster_reasons, cluster_well
+from pyredis_cluster.diagnosis.group_reasons import group_reasons, group_well
+from pyredis_cluster.diagnosis.outlook import Outlook
+from pyredis_cluster.diagnosis.reason import Reason
+from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
+from pyredis_cluster.diagnosis.wording import agreeing, listed
+
+
+def reasons(survey: Survey) -> list[Reason]:
+    """The reasons for the state, the most important first. If all is well, a single one says so."""
+    if survey.viewer is None:
+        return [Reason("no-answer", "bad", "No node answers.")]
+    outlook = Outlook(survey, survey.viewer)
+    found = [*(cluster_reasons if survey.is_cluster else group_reasons)(outlook), *_of_any_node(outlook)]
+    found.sort(key=lambda reason: reason.level != "bad")
+    return found or [(cluster_well if survey.is_cluster else group_well)(outlook)]
+
+
+def _of_any_node(outlook: Outlook) -> Iterator[Reason]:
+    """Reasons that keep no slot from being served: replicas that lag, and other nodes that are missing."""
+    beliefs = outlook.viewer.beliefs
+    for replica, lag in outlook.lagging():
+        primary = beliefs[replica.primary_id]
+        if not outlook.is_missing(primary) and not outlook.is_missing(replica):
+            text = f"{outlook.name(replica)} is not in sync with its primary {outlook.name(primary)}: {lag}."
+            yield Reason("replica-behind", "warn", text)
+    absent: dict[str, list[str]] = {}
+    unasked = []
+    for each in outlook.known:
+        node = outlook.survey.facts_of(each)
+        if each.doubt == "joining":
+            yield Reason("joining", "warn", f"{each.address} is joining: its handshake is not complete.")
+        elif not outlook.is_missing(each):
+            unasked += [node] if node is not None and not node.is_up else []
+        elif not each.slots and (outlook.survey.is_cluster or each.role != "primary"):
+            absent.setdefault(outlook.absence(each), []).append(outlook.name(each))
+    for absence, names in absent.items():
+        plural = absence.replace("is ", "are ").replace("does ", "do ")
+        text = f"{listed(sorted(names))} {agreeing(len(names), absence, plural)}."
+        yield Reason("node-missing", "warn", text)
+    for node in unasked:
+        text = f"{node.address} cannot be asked ({node.failure}), but the other nodes do not miss it."
+        yield Reason("not-asked", "warn", text)
+
+
+def hindrance(node: Facts) -> str:
+    """What fails for a starting node, such as `gets no answer from …`. Empty if it only has to wait."""
+    others = [each for each in node.beliefs.values() if each is not node.itself]
+    if node.role == "sentinel":
+        for each in others:
+            if each.doubt:
+                return f"gets no answer from the server on port {_port(each)}"
+        for each in others:
+            if not each.has_info:
+                return f"gets no reply to INFO from the server on port {_port(each)}"
+        return ""
+    if node.link is not None and node.link.is_refused and node.itself is not None:
+        primary = node.beliefs.get(node.itself.primary_id)
+        return f"cannot replicate its primary {primary.address if primary is not None else ''}".rstrip()
+    for each in others:
+        if each.silent_ms:
+            return f"gets no answer from {each.address.rpartition(':')[0]}:{each.bus_port} on the cluster bus"
+    return ""
+
+
+def _port(belief: Belief) -> str:
+    return belief.address.rpartition(":")[2]

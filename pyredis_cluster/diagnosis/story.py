@@ -1,0 +1,78 @@
+"""The story of a cluster or sentinel group, in plain sentences."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field
+from itertools import count, islice
+from typing import Final
+
+from pyredis_cluster.diagnosis.changes import Changes, Happening
+from pyredis_cluster.diagnosis.moves import Moves
+from pyredis_cluster.diagnosis.sentences import Tone, predicate_of, sentence
+from pyredis_cluster.diagnosis.survey import Survey
+
+ENTRIES_KEPT: Final = 200
+_JOINED_WITHIN_S: Final = 2.0
+_JOINED_AMONG: Final = 6
+"""Nodes with the same event share a sentence if that is among the last so many, and recent enough."""
+
+
+@dataclass(slots=True)
+class Entry:
+    """A sentence of the story. Entries are numbered from 1. `commands` are those of a user's action."""
+
+    number: int
+    time_s: float
+    text: str
+    tone: Tone = ""
+    commands: tuple[str, ...] = ()
+    predicate: str = ""
+    names: list[str] = field(default_factory=list)
+
+
+class Story:
+    """The latest sentences in `entries`, and the reshardings that are going on in `moves`."""
+
+    def __init__(self) -> None:
+        self._changes = Changes()
+        self._numbers = count(1)
+        self.moves = Moves()
+        self.entries: deque[Entry] = deque(maxlen=ENTRIES_KEPT)
+
+    def add(self, now_s: float, text: str, tone: Tone = "", commands: Iterable[str] = ()) -> Entry:
+        """Add a sentence."""
+        self.entries.append(Entry(next(self._numbers), now_s, text, tone, tuple(commands)))
+        return self.entries[-1]
+
+    def note(self, happening: Happening, now_s: float) -> Entry | None:
+        """Add an event of a node. Returns the new or extended entry; None if the event gets no sentence."""
+        name, what = happening
+        said = predicate_of(what)
+        if said is None:
+            return None
+        predicate, tone = said
+        for entry in islice(reversed(self.entries), _JOINED_AMONG):
+            is_recent = now_s - entry.time_s < _JOINED_WITHIN_S
+            if entry.predicate == predicate and is_recent and name not in entry.names:
+                break
+        else:
+            entry = self.add(now_s, "", tone)
+            entry.predicate = predicate
+        entry.names.append(name)
+        entry.text = sentence(entry.names, predicate)
+        return entry
+
+    def follow(self, survey: Survey, now_s: float, reporting: Collection[str] = ()) -> list[Entry]:
+        """Add what has changed since the last survey. Returns the new and the extended entries.
+
+        The events of the nodes at the addresses in `reporting` come through `note` instead.
+        """
+        news = [self.note(each, now_s) for each in self._changes.since_last(survey, reporting)]
+        news += [self.add(now_s, f"{move}.") for move in self.moves.follow(survey, now_s)]
+        return list({entry.number: entry for entry in news if entry is not None}.values())
+
+    def begin_again(self) -> None:
+        """Compare the next survey with none before it, as after a reset."""
+        self._changes, self.moves = Changes(), Moves()
