@@ -9,11 +9,12 @@ from pyredis_cluster.version import __version__
 if TYPE_CHECKING:
     from pyredis_cluster.testing.cluster import Cluster as Cluster
     from pyredis_cluster.testing.cluster_check.block import ClusterCheck as ClusterCheck
+    from pyredis_cluster.testing.fault_runs.in_process import try_faults as try_faults
     from pyredis_cluster.testing.sentinel_group import SentinelGroup as SentinelGroup
     from pyredis_cluster.testing.server import Server as Server
     from pyredis_cluster.testing.virtual_time import virtual_time as virtual_time
 
-__all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", "virtual_time"]
+__all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", "try_faults", "virtual_time"]
 
 sys.meta_path.append(MovedModules())
 
@@ -22,6 +23,7 @@ _FOR_TESTS = {
     "ClusterCheck": "cluster_check.block",
     "SentinelGroup": "sentinel_group",
     "Server": "server",
+    "try_faults": "fault_runs.in_process",
     "virtual_time": "virtual_time",
 }
 

@@ -13,7 +13,7 @@ import site
 import socket
 import sys
 import sysconfig
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
 from types import FrameType
 from typing import Any, Final
@@ -102,9 +102,16 @@ def _holders_in(stack: Stack) -> Iterator[Any]:
 
 
 def _lines_of(stacks: list[Stack]) -> set[str]:
-    """For each stack that has one, the innermost line that belongs to no library."""
-    frames = [next((each for each in stack if _own_path(each.f_code.co_filename)), None) for stack in stacks]
-    return {f"{_shortened(frame.f_code.co_filename)}:{frame.f_lineno}" for frame in frames if frame}
+    return {line_of((frame, frame.f_lineno) for frame in stack) for stack in stacks} - {""}
+
+
+def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
+    """The first of these frames and line numbers that belongs to no library; empty if there is none."""
+    for frame, number in places:
+        path = frame.f_code.co_filename
+        if not path.startswith(("<", *_library_folders())):
+            return f"{path.removeprefix(os.path.join(os.getcwd(), ''))}:{number}"
+    return ""
 
 
 @cache
@@ -114,11 +121,3 @@ def _library_folders() -> tuple[str, ...]:
     # On Windows, `getsitepackages` also names the folder of the environment, which may be the project's.
     folders = [folder for folder in folders if folder != sys.prefix]
     return tuple(os.path.join(folder, "") for folder in (*folders, *pyredis_cluster.__path__))
-
-
-def _own_path(path: str) -> bool:
-    return not path.startswith(("<", *_library_folders()))
-
-
-def _shortened(path: str) -> str:
-    return path.removeprefix(os.path.join(os.getcwd(), ""))

@@ -114,6 +114,18 @@ class Clock:
                 await time.pass_until(time.time() + _BETWEEN_JUMPS_S)
             await time.pass_until(end_s)
 
+    async def leap(self, seconds: float) -> None:
+        """Set the time forward at once, without the work that servers do many times a second.
+
+        Keys expire, but no server counts the time as silence of another. Raises RuntimeError like `advance`.
+        """
+        time = self._time
+        with time.moving():
+            time.jump(time.time() + seconds)
+            for server in self._running():
+                server.clock_moved()
+            await time.pass_until(time.time())
+
     def _running(self) -> list[Server]:
         return [server for server in self._servers if not server.stopped.is_set()]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import threading
 from collections.abc import Callable, Coroutine
@@ -40,6 +41,8 @@ class LoopThread:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process_id = os.getpid()
         self._inherited: list[asyncio.AbstractEventLoop | None] = []
+        self.reserved_until: asyncio.Event | None = None
+        """If it is not None, the work of other threads begins only after this event."""
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -173,6 +176,8 @@ class LoopThread:
         except RuntimeError:
             work.close()
             raise
+        if (event := self.reserved_until) is not None:
+            work = _after(event, work)
         return asyncio.run_coroutine_threadsafe(work, loop)
 
     def _serve(self, started: Future[None]) -> None:
@@ -180,6 +185,12 @@ class LoopThread:
             self._loop = loop = runner.get_loop()
             loop.call_soon(started.set_result, None)
             loop.run_forever()
+
+
+async def _after(event: asyncio.Event, work: Coroutine[Any, Any, _T]) -> _T:
+    with contextlib.closing(work):
+        await event.wait()
+        return await work
 
 
 def _wait_for(future: Future[Any]) -> None:

@@ -76,6 +76,12 @@ class MigrationSteps(Generic[_MemberT]):
         databases = self.source.server.state.keyspace.databases
         return [key for database in databases for key in await self._move_keys_of(database, part)]
 
+    async def move_key(self, key: bytes) -> None:
+        """Move one key of the slot, if it exists. Raises the errors of `move_keys`."""
+        for database in self.source.server.state.keyspace.databases:
+            if key in database.values:
+                await self._transfer([key], database.index)
+
     async def _move_keys_of(self, database: Database, part: float) -> list[bytes]:
         count = database.count_keys_in_slot(self.slot)
         keys = sorted(database.keys_in_slot(self.slot, count))[: math.ceil(count * part)]
