@@ -16,6 +16,7 @@ from pyredis_cluster.cli.cluster_runner import (
     user_option,
 )
 from pyredis_cluster.cli.printable import printable
+from pyredis_cluster.cli.run.tool_options import chosen_use, tool_options
 from pyredis_cluster.cli.up.arguments import (
     AUTO,
     FIRST_PORT,
@@ -126,6 +127,7 @@ class _WithCommand(click.Command):
     metavar="NAME=TEMPLATE",
     help="Set another variable, such as CACHE={url} or SEED={host}:{port}; may be given several times.",
 )
+@tool_options
 @click.pass_context
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
     """Run a command, such as a test suite, with a new cluster.
@@ -140,8 +142,9 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
         templates = parse_templates(variables)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--env") from None
+    use = chosen_use(context.params)
     with wanted_nodes(context, for_tests=True) as wanted:
-        return run_suite(wanted, command, templates)
+        return run_suite(wanted, command, templates, use)
 
 
 @program.command()

@@ -34,6 +34,7 @@ from pyredis_cluster.testing.events import Timeline
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.resetting import FirstState
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.execution.interfaces.interceptor import Interceptor
     from pyredis_cluster.execution.interfaces.server_group import Control
     from pyredis_cluster.execution.maintenance.replacement import Schedule
     from pyredis_cluster.server.server import Server
@@ -75,8 +76,10 @@ class LocalFleet:
         self._may_fail = node_config(options, plans[0]).text("enable-fault-command") != "no"
         self._movable: MovableLoop | None = None
         self._first: FirstState | None = None
-        time = self._make_movable(loop) if self._may_fail else None
-        self._server_group = LocalServerGroup(lambda: self._nodes, time, self._replace)
+        self._interceptors: tuple[Interceptor, ...] = ()
+        self.clock = self._make_movable(loop) if self._may_fail else None
+        """The clock of the nodes; None if it cannot be moved."""
+        self._server_group = LocalServerGroup(lambda: self._nodes, self.clock, self._replace)
         self.timeline = Timeline(self._network.loop.time)
         """The events of the nodes since they became ready."""
         self._control = self._make_control() if self._may_fail else None
@@ -107,6 +110,17 @@ class LocalFleet:
         """The server of each node, also of those that are down. A node gets a new one at each start."""
         return self._servers
 
+    @property
+    def members(self) -> Sequence[LocalNode]:
+        """All nodes, also those that are down."""
+        return self._nodes
+
+    def set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
+        """Show the requests of all nodes to `interceptors`, also after a node is started again."""
+        self._interceptors = interceptors
+        for server in self._servers:
+            server.state.set_interceptors(interceptors)
+
     def _new_node(self, node: NodePlan) -> LocalNode:
         return LocalNode(self._options.host, node.port, functools.partial(self._make, node), self._restarted)
 
@@ -122,6 +136,7 @@ class LocalFleet:
         )
         self._collections.attend(server)
         preload_soon(server)
+        server.state.set_interceptors(self._interceptors)
         server.shows_logo = config.flag("always-show-logo")
         if server.state.faults is not None:
             server.state.faults.server_group = self._server_group

@@ -1,0 +1,26 @@
+"""`pyredis-cluster run --cluster-check`: the cluster check for a command in any language."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, cast
+
+from pyredis_cluster.cli.run.suite import Suite, run_once
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.testing.cluster_check.allow_list import AllowList
+from pyredis_cluster.testing.cluster_check.checker import Checker
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.local import LocalFleet
+
+
+async def run_checked(allowed: AllowList, json_path: str | None, suite: Suite) -> int:
+    """Run the command, and print the report. Returns its exit code, or 1 if only the check has errors."""
+    checker = Checker(allowed)
+    cast("LocalFleet", suite.nodes.fleet).set_interceptors((checker,))
+    exit_code = await run_once(suite)
+    report = checker.report()
+    complain(f"\nRedis cluster check\n\n{report}")
+    if json_path is not None:
+        report.write_json(Path(json_path))
+    return exit_code or int(bool(report.errors))
