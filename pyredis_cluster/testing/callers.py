@@ -110,8 +110,13 @@ def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
     for frame, number in places:
         path = frame.f_code.co_filename
         if not path.startswith(("<", *_library_folders())):
-            return f"{path.removeprefix(os.path.join(os.getcwd(), ''))}:{number}"
+            return f"{from_here(path)}:{number}"
     return ""
+
+
+def from_here(path: str) -> str:
+    """The path from the present directory, if it leads to a file below that; else the whole path."""
+    return path.removeprefix(os.path.join(os.getcwd(), ""))
 
 
 @cache

@@ -1,4 +1,4 @@
-"""The pytest options of the cluster check and of the runs with faults, whose code is imported only if used."""
+"""The pytest options of the cluster check and of the runs with faults. Their code is imported on use."""
 
 from __future__ import annotations
 

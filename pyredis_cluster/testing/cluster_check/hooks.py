@@ -59,8 +59,7 @@ class CheckHooks:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
         if self._json_path is not None:
             try:
-                self._json_path.parent.mkdir(parents=True, exist_ok=True)
-                self._json_path.write_text(report.json(), "utf-8")
+                report.write_json(self._json_path)
             except OSError as error:
                 self._notes.append(f"The JSON report was not written: {error}")
                 session.exitstatus = session.exitstatus or pytest.ExitCode.USAGE_ERROR

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import Final
 
 from pyredis_cluster.testing.cluster_check.findings import Finding
@@ -44,6 +45,11 @@ class Report:
         lists = {"errors": self.errors, "warnings": self.warnings}
         described = {name: list(map(_described, findings)) for name, findings in lists.items()}
         return json.dumps({**described, "requests": self.requests, "allowed": self.allowed}, indent=2) + "\n"
+
+    def write_json(self, path: Path) -> None:
+        """Write `json()` to a file, and create its folder. Raises OSError."""
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(self.json(), "utf-8")
 
     def __str__(self) -> str:
         if not self.requests:

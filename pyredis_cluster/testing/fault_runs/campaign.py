@@ -8,14 +8,13 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from pyredis_cluster.testing.fault_runs.outcomes import Failure, Run
+from pyredis_cluster.testing.fault_runs.outcomes import Failure, Run, Verdict
 from pyredis_cluster.testing.fault_runs.points import KINDS, Point, checked_kinds, points_of, sample
 from pyredis_cluster.testing.request_texts import counted
 
 BUDGET: Final = 100
 _LEAST_LIMIT_S: Final = 30.0
 _MOST_EQUAL: Final = 5
-_STORY_LINES: Final = 30
 _UNREPEATABLE: Final = (
     "It also fails when it is repeated without a fault, so the runs with faults say nothing. "
     "Does it keep state outside of Redis and its fixtures?"
@@ -55,7 +54,9 @@ class Campaign:
         self.point_count = len(points)
         self.plan = sample(points, choice.budget, choice.seed)
         self.limit_s = choice.timeout_s or _LEAST_LIMIT_S + 5 * duration_s
-        self._failures: dict[object, list[tuple[str, Run]]] = {}
+        self._failures: dict[Verdict, dict[object, list[tuple[str, Run]]]] = {each: {} for each in Verdict}
+        self.failed_count = 0
+        """The number of runs with a failure that is not allowed."""
         self._obstacles: Counter[str] = Counter()
         self._allowed_count = 0
         self._repetition: Failure | None = None
@@ -63,7 +64,7 @@ class Campaign:
     def next_runs(self) -> Iterator[Point | None]:
         """The point of each further run. None is a run without a fault, to see whether the faults matter."""
         yield from self.plan
-        if self._failures:
+        if self.failed_count:
             yield None
 
     def add(self, run: Run) -> None:
@@ -76,18 +77,15 @@ class Campaign:
         if run.is_allowed:
             self._allowed_count += 1
         elif run.failure is not None:
-            self._failures.setdefault(run.failure.likeness, []).append((self._condition(run), run))
+            self.failed_count += 1
+            equal = self._failures[run.failure.verdict].setdefault(run.failure.likeness, [])
+            equal.append((self._condition(run), run))
         run.requests = []
 
     def _condition(self, run: Run) -> str:
         digest = run.hit and run.hit.digest
         is_resent = sum(sent.digest == digest for sent in run.requests) > max(self._repeats[digest or 0], 1)
         return condition_of(run) + (": the client sent it again" if is_resent else "")
-
-    @property
-    def failed_count(self) -> int:
-        """The number of runs with a failure that is not allowed."""
-        return sum(map(len, self._failures.values()))
 
     @property
     def tried_count(self) -> int:
@@ -110,8 +108,10 @@ class Campaign:
         """The failures, equal ones once, and the summary. `replay` tells the user how to repeat a run."""
         if self._repetition is not None:
             return "\n".join([_UNREPEATABLE, *_described(self._repetition)])
-        groups = ["\n".join(_lines(equal, replay)) for equal in self._failures.values()]
-        return "\n\n".join([*groups, self.summary()])
+        if not self.point_count:
+            return f"There is no request at which any of these can happen: {', '.join(self._choice.kinds)}."
+        groups = [equal for verdict in Verdict for equal in self._failures[verdict].values()]
+        return "\n\n".join([*("\n".join(_lines(equal, replay)) for equal in groups), self.summary()])
 
 
 def condition_of(run: Run) -> str:
@@ -129,11 +129,9 @@ def _lines(equal: list[tuple[str, Run]], replay: Callable[[Point], str]) -> Iter
     assert run.point is not None
     yield f"fails {condition}"
     yield from _described(run.failure)
-    if story := run.story.splitlines():
-        yield (
-            "  story:" if len(story) <= _STORY_LINES else f"  story ({_STORY_LINES} of {len(story)} events):"
-        )
-        yield from (f"  {line}" for line in story[:_STORY_LINES])
+    if run.story:
+        yield "  story:"
+        yield from (f"  {line}" for line in run.story)
     yield f"  replay: {replay(run.point)}"
     yield from (f"  and in the same way {text} [{other.point}]" for text, other in others[:_MOST_EQUAL])
     if len(others) > _MOST_EQUAL:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from collections.abc import Generator
 from dataclasses import replace
@@ -10,6 +11,7 @@ from typing import Any, Final
 import pytest
 from _pytest.runner import runtestprotocol
 
+from pyredis_cluster.testing.callers import from_here
 from pyredis_cluster.testing.fault_runs.campaign import BUDGET, Campaign, Choice, condition_of
 from pyredis_cluster.testing.fault_runs.in_process import injecting
 from pyredis_cluster.testing.fault_runs.outcomes import AllowedErrors, Run
@@ -89,19 +91,17 @@ class FaultHooks:
             return [setup, _failed(item, call, f"{MARKER}: {error}"), teardown]
         campaign = Campaign(choice, first.run, call.duration)
         for point in campaign.next_runs():
-            attempt = self._run(item, point, campaign.limit_s)
+            with pytest.MonkeyPatch.context() as patches:
+                # The traceback is not shown, and in other styles it takes longer than the run.
+                patches.setattr(item.config.option, "tbstyle", "native")
+                attempt = self._run(item, point, campaign.limit_s)
             if attempt.error is not None and not isinstance(attempt.error, pytest.skip.Exception):
                 attempt.run.fail_with(attempt.error, allowed)
             campaign.add(attempt.run)
             call.duration += sum(report.duration for report in attempt.reports)
-        if campaign.failed_count:
-            test = shlex.quote(item.config.cwd_relative_nodeid(item.nodeid))
-            call = _failed(
-                item, call, campaign.report(lambda point: f"pytest {test} --redis-fault-at={point}")
-            )
-        elif marker is not None and choice.budget and not campaign.point_count:
-            kinds = ", ".join(choice.kinds)
-            call = _failed(item, call, f"{MARKER}: the test has no request at which {kinds} can happen")
+        if campaign.failed_count or (marker is not None and choice.budget and not campaign.point_count):
+            text = campaign.report(lambda point: f"pytest {_argument_for(item)} --redis-fault-at={point}")
+            call = _failed(item, call, text)
         is_partial = campaign.tried_count < campaign.point_count
         vars(teardown)[MARKER] = (campaign.tried_count, campaign.point_count, campaign.summary(), is_partial)
         return [setup, call, teardown]
@@ -155,10 +155,20 @@ class FaultHooks:
             self._attempt.error = call.excinfo.value
 
 
+def _argument_for(item: pytest.Item) -> str:
+    """The word of a command line in the present directory that selects the test."""
+    path, separator, name = item.nodeid.partition("::")
+    return shlex.quote(from_here(str(item.config.rootpath / path)).replace(os.sep, "/") + separator + name)
+
+
 def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:
     """A report that replaces `passed`. It is made by the usual hooks, so that `xfail` applies."""
     vars(item)["funcargs"] = {}
-    call = pytest.CallInfo.from_call(lambda: pytest.fail(text, pytrace=False), "call")
+
+    def fail() -> None:
+        raise pytest.fail.Exception(text, pytrace=False) from None
+
+    call = pytest.CallInfo.from_call(fail, "call")
     report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
     report.sections, report.duration = [], passed.duration
     return report

@@ -20,6 +20,7 @@ from pyredis_cluster.testing.callers import caller_of
 from pyredis_cluster.testing.fault_runs.outcomes import Run
 from pyredis_cluster.testing.fault_runs.points import Fault, Moment, Point, Sent
 from pyredis_cluster.testing.fault_runs.shard import Deployment, Shard
+from pyredis_cluster.testing.fault_runs.story import short_story
 from pyredis_cluster.testing.fault_runs.traffic import Traffic
 from pyredis_cluster.testing.faults import NodeFaults
 from pyredis_cluster.testing.interception import is_application
@@ -145,7 +146,7 @@ class Injector:
             proceed(session, argv)
             return
         self.run.hit, self.run.line = sent, caller_of(session.address)
-        shard.note(f"gets request {sent.number}: {sent.text}")
+        shard.note(f"gets request {sent.number}, with {fault.name.lower()}: {sent.text}")
         if fault is Fault.STALE_READ:
             assert self._shard is not None
             proceed(session, argv)
@@ -231,7 +232,7 @@ class Injector:
         """The run with its story. Call this when it is over."""
         self._is_over = True
         if self._shard is not None:
-            self.run.story = str(self._shard.deployment.timeline)
+            self.run.story = short_story(list(self._shard.deployment.timeline.events))
         return self.run
 
 

@@ -21,12 +21,12 @@ _VARYING: Final = re.compile(r"0x[0-9a-f]+|[0-9a-f-]{8,}|(?<=:)\d{4,5}\b|\d+\.\d
 
 
 class Verdict(Enum):
-    """The kinds of failures. The value is the heading in a report."""
+    """The kinds of failures, worst first. The value is the heading in a report."""
 
     WRONG_RESULT = "wrong result"
-    CLIENT_ERROR = "an error of the client reached the application"
     NO_END = "no end"
     EXIT_CODE = "the command failed"
+    CLIENT_ERROR = "an error of the client reached the application"
 
 
 class TookTooLong(BaseException):
@@ -43,17 +43,19 @@ class Failure:
 
     @property
     def likeness(self) -> object:
-        """A value that is equal for equal failures."""
-        return self.verdict, self.line, _VARYING.sub("", self.text)
+        """A value that is equal for equal failures. For an error of the client, only its class counts."""
+        if self.verdict is Verdict.CLIENT_ERROR:
+            return self.text.partition(":")[0]
+        return self.line, _VARYING.sub("", self.text)
 
 
 @dataclass(slots=True)
 class Run:
     """One run of a test, with the fault at `point`, or undisturbed if that is None.
 
-    `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the fault
-    did not happen, `hit` is None, and `obstacle` may say why. `is_allowed` tells that the user accepts the
-    failure.
+    `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the
+    fault did not happen, `hit` is None, and `obstacle` may say why. `is_allowed` tells that the user accepts
+    the failure.
     """
 
     point: Point | None
@@ -61,7 +63,7 @@ class Run:
     hit: Sent | None = None
     line: str = ""
     obstacle: str = ""
-    story: str = ""
+    story: list[str] = field(default_factory=list)
     failure: Failure | None = None
     is_allowed: bool = False
 

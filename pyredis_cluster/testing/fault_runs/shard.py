@@ -116,31 +116,38 @@ class Shard:
             await self._until(self._has_failed_over)
         await self.node.start()
         if self._replicas and not self._is_cluster:
-            # Sentinels would do this, too, but only after many seconds.
-            successor = next(each for each in self._replicas if not each.server.replication_roles.primary)
-            _run(self.node, "REPLICAOF", successor.host, successor.port)
+            self._demote()
         await self._until(self._is_whole)
 
+    def _demote(self) -> None:
+        """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
+        successor = next(each for each in self._replicas if not each.server.replication_roles.primary)
+        _run(self.node, "REPLICAOF", successor.host, successor.port)
+        for kind in ("normal", "pubsub"):
+            _run(self.node, "CLIENT", "KILL", "TYPE", kind)
+
     async def _skip_node_timeout(self, node_id: str) -> None:
-        """Let most of the time pass that the others wait for a dead node, without their work in that time."""
+        """Let the time pass that the others wait for a dead node, without their work in that time."""
+        await self.deployment.clock.advance(_STEP_S)  # The links to the node break.
         views = [driver_of(each).core.state for each in self._running()]
         silent = [view.nodes[node_id] for view in views]
-        await self._until(lambda: all(known.ping_sent_ms for known in silent))
-        pinged_ms = [known.ping_sent_ms for known in silent]
+        died_ms = self._running()[0].server.state.now_ms
         await self.deployment.clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
         # A leap counts towards no timeout, but this node has really been silent.
-        for known, ping_sent_ms in zip(silent, pinged_ms, strict=True):
-            known.ping_sent_ms = ping_sent_ms
+        for known in silent:
+            known.ping_sent_ms = died_ms
 
     async def fail_over(self) -> None:
         """Let a replica take over from the node, with CLUSTER FAILOVER or SENTINEL FAILOVER."""
         if self._is_cluster:
             _run(self._replicas[0], "CLUSTER", "FAILOVER")
+            await self._until(lambda: driver_of(self.node).is_replica)
         else:
             sentinel = self._sentinels()[0]
             assert sentinel.server.sentinel is not None
             _run(sentinel, "SENTINEL", "FAILOVER", next(iter(sentinel.server.sentinel.core.state.masters)))
-        await self._until(lambda: self.node.server.replication_roles.primary is not None)
+            await self._until(self._has_failed_over)
+            self._demote()
         await self._until(self._is_whole)
 
     async def begin_migration(self, slot: int, key: bytes) -> MigrationSteps[Member]:

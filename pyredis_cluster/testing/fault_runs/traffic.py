@@ -10,8 +10,8 @@ from pyredis_cluster.testing.loop_thread import SHARED
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
 
-_OF_REPLICAS: Final = frozenset({b"ping", b"auth", b"replconf", b"psync", b"sync"})
-"""The requests with which a replica connects. They never wait."""
+_OF_SERVERS: Final = frozenset({b"ping", b"auth", b"client", b"replconf", b"psync", b"sync"})
+"""The requests with which replicas and sentinels connect. They never wait."""
 
 
 class Traffic:
@@ -31,7 +31,7 @@ class Traffic:
 
     def holds(self, session: Session, argv: Request) -> bool:
         """Let a request wait if it must. Returns whether it does."""
-        if (self._resumed is None and session is not self.suspended) or argv[0].lower() in _OF_REPLICAS:
+        if (self._resumed is None and session is not self.suspended) or argv[0].lower() in _OF_SERVERS:
             return False
         session.hold(argv)
         self._held.append(session)

@@ -1,0 +1,65 @@
+"""Each planted bug is found, and no mended twin raises an alarm.
+
+A twin gets all kinds of faults. The exception is `lost_write`, which only code that uses WAIT can survive,
+and which only the twins of such bugs get.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from pyredis_cluster import ClusterCheck, try_faults
+from pyredis_cluster.testing.cluster_check.rules import RULES
+from pyredis_cluster.testing.fault_runs.points import KINDS
+from tests.planted import Planted, caches, limiters, locks, payments, queues
+
+ALL = {
+    name: value
+    for module in (payments, queues, locks, limiters, caches)
+    for name, value in vars(module).items()
+    if isinstance(value, Planted)
+}
+
+
+def those_found_by(names):
+    return pytest.mark.parametrize(
+        "case", [pytest.param(case, id=name) for name, case in ALL.items() if case.found_by in names]
+    )
+
+
+def play(case, servers, variant):
+    servers.reset()
+    for words in map(str.split, case.given):
+        is_cluster = hasattr(servers, "node_for")
+        (servers.node_for(words[1]) if is_cluster else getattr(servers, "primary", servers)).run(*words)
+    case.scenario(servers, variant)
+
+
+def test_there_is_a_bug_for_each_rule_and_kind():
+    assert {case.found_by for case in ALL.values()} == {*RULES, *KINDS}
+
+
+@those_found_by(RULES)
+def test_the_check(case, redis_server):
+    for variant, expected in ((case.bug, {case.found_by}), (case.twin, set())):
+        with ClusterCheck() as check:
+            play(case, redis_server, variant)
+        assert check.report().requests
+        assert {finding.rule for finding in check.report().findings} == expected
+
+
+@pytest.mark.long
+@those_found_by(KINDS)
+def test_faults_find_the_bug(case, request):
+    servers = request.getfixturevalue(case.fixture)
+    with pytest.raises(AssertionError, match=rf'^fails when (?s:.*)replay: at="{case.found_by}'):
+        try_faults(lambda: play(case, servers, case.bug), case.found_by)
+
+
+@pytest.mark.long
+@those_found_by(KINDS)
+def test_the_twin_survives_faults(case, request):
+    servers = request.getfixturevalue(case.fixture)
+    kinds = [kind for kind in KINDS if kind != "lost_write" or kind == case.found_by]
+    summary = try_faults(lambda: play(case, servers, case.twin), *kinds)
+    assert summary.endswith("; 0 failed")

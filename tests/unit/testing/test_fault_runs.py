@@ -1,0 +1,329 @@
+"""A fault at every request: the points, each fault, the report, and the use with pytest."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import threading
+from collections import Counter
+
+import pytest
+import redis
+
+from pyredis_cluster import Cluster, Server, try_faults, virtual_time
+from pyredis_cluster.testing.fault_runs.in_process import injecting
+from pyredis_cluster.testing.fault_runs.points import (
+    KINDS,
+    Fault,
+    Moment,
+    Sent,
+    parse_point,
+    points_of,
+    sample,
+)
+
+pytest_plugins = "pytester"
+
+OPTIONS = ("-q", "-W", "error", "-o", "asyncio_default_fixture_loop_scope=function")
+NO_RETRY = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)}
+
+
+def at(point):
+    return injecting(parse_point(point), None)
+
+
+def points(work):
+    with injecting(None, None) as run:
+        work()
+    return [str(point) for point, _ in points_of(run.requests, KINDS)]
+
+
+def report_of(servers, test, *kinds, **options):
+    with pytest.raises(AssertionError) as failure:
+        try_faults(lambda: (servers.reset(), test()), *kinds, **options)
+    return str(failure.value)
+
+
+def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(redis_cluster):
+    def work():
+        client = redis_cluster.client()
+        client.ping()
+        client.set("a", 1)
+        client.set("a", 2, nx=True)
+        redis_cluster.node_for("a").run("GET", "a")
+
+    faults = ["lost_request", "lost_reply", "lost_write", "kill", "failover", "reshard_half", "reshard_moved"]
+    expected = [f"{fault}:set:{n}" for n in (1, 2) for fault in faults]
+    expected.remove("lost_write:set:2")
+    assert points(work) == expected
+
+
+@pytest.mark.parametrize(
+    ("servers", "faults"),
+    [
+        (Server(), []),
+        (Server(config={"appendonly": True}), ["kill"]),
+        (Cluster(primaries=2), ["failover", "reshard_half", "reshard_moved"]),
+        (Cluster(primaries=1, replicas_per_primary=0), []),
+    ],
+)
+def test_only_faults_that_the_deployment_can_have(servers, faults):
+    with servers as running:
+        found = points(lambda: running.client().incr("a"))
+    assert found == [f"{fault}:incrby:1" for fault in ("lost_request", "lost_reply", *faults)]
+
+
+def test_a_sample_repeats_with_its_seed_and_has_the_rare_requests():
+    keys = [b"item:%d" % n for n in range(200)] + [b"total"]
+    sent = [Sent(n, Moment("set", n), "", n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
+    first, again, other = (sample(list(points_of(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
+    assert (len(first), str(first[-1])) == (5, "kill:set:201")
+    assert first == again != other
+
+
+@pytest.mark.parametrize(
+    "text", ["kill", "kill:get:0", "crash:get:1", "stale_read:get:1", "kill:get:1:set:1"]
+)
+def test_a_wrong_point(text):
+    with pytest.raises(ValueError, match="is not a point"):
+        parse_point(text)
+
+
+@pytest.mark.parametrize(("fault", "value"), [("lost_request", b"1"), ("lost_reply", b"2")])
+def test_a_connection_breaks_before_or_after_the_request(redis_server, fault, value):
+    client = redis_server.client(**NO_RETRY)
+    with at(f"{fault}:incrby:2"):
+        client.incr("a")
+        with pytest.raises(redis.ConnectionError):
+            client.incr("a")
+    assert client.get("a") == value
+    assert redis_server._node.server.state.gate == 0
+
+
+def test_the_reply_of_a_blocked_request_is_lost_when_it_comes(redis_server):
+    def push():
+        while not redis_server.client().info()["blocked_clients"]:
+            pass
+        redis_server.client().rpush("jobs", 1)
+
+    producer = threading.Thread(target=push)
+    with at("lost_reply:blpop:1"):
+        producer.start()
+        with pytest.raises(redis.ConnectionError):
+            redis_server.client(**NO_RETRY).blpop("jobs")
+    producer.join()
+    assert redis_server.run("LLEN", "jobs") == 0
+
+
+@pytest.mark.parametrize("script", ["", "for i = 1, 2 do end"])
+def test_only_the_acknowledged_write_is_lost(redis_cluster, script):
+    client, first = redis_cluster.client(), redis_cluster.node_for("a")
+    client.set("a", 1)
+    with at("lost_write:eval:1"):
+        assert client.eval(f"{script} return redis.call('INCR', KEYS[1])", 1, "a") == 2
+        assert redis_cluster.replicas_for("a") == [first]  # The call waits for the failover.
+        assert client.get("a") == b"1"
+
+
+@pytest.mark.parametrize(("fault", "has_expired"), [("kill", True), ("failover", False)])
+def test_a_replica_takes_over_and_a_death_takes_the_node_timeout(redis_cluster, fault, has_expired):
+    client, first = redis_cluster.client(), redis_cluster.node_for("a")
+    client.set("a", 1, ex=14)
+    client.set("{a}2", 1, ex=30)
+    with at(f"{fault}:mget:1"):
+        assert client.mget("a", "{a}2") == [None if has_expired else b"1", b"1"]
+    assert redis_cluster.replicas_for("a") == [first]
+
+
+@pytest.mark.parametrize(
+    ("point", "error"),
+    [("reshard_half:get:1", "ASK"), ("reshard_half:mget:1", "TRYAGAIN"), ("reshard_moved:get:1", "MOVED")],
+)
+def test_resharding(redis_cluster, point, error):
+    client, first = redis_cluster.client(), redis_cluster.node_for("a")
+    client.mset({"a": 1, "{a}2": 2})
+    with at(point) as run:
+        assert (client.get("a"), client.mget("a", "{a}2")) == (b"1", [b"1", b"2"])
+    assert any(f"GET: {error}" in line for line in run.story)
+    assert redis_cluster.node_for("a") is not first
+
+
+@pytest.mark.parametrize(("waits", "value"), [(False, b"1"), (True, b"2")])
+def test_a_replica_is_behind_unless_the_client_waits_for_it(redis_cluster, waits, value):
+    primary, replica = redis_cluster.node_for("a").client(), redis_cluster.replicas_for("a")[0].client()
+    replica.readonly()
+    with at("stale_read:get:1:set:2") as run:
+        primary.set("a", 1)
+        primary.set("a", 2)
+        assert not waits or primary.wait(1, 0) == 1
+        assert replica.get("a") == value
+    assert (run.hit is None) == waits
+    assert primary.wait(1, 0) == 1
+
+
+def test_a_server_with_an_aof_comes_back_with_its_data():
+    with Server(config={"appendonly": True}) as server, at("kill:incrby:2"):
+        client = server.client(retry=redis.retry.Retry(redis.backoff.ConstantBackoff(0.01), 500))
+        assert [client.incr("a"), client.incr("a")] == [1, 2]
+        assert "is killed" in server.story
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("run", [lambda work: asyncio.run(work()), lambda work: virtual_time(work)()])
+def test_servers_in_the_loop_of_the_test_may_end_during_a_fault(run):
+    async def work():
+        async with Cluster() as cluster, cluster.client() as client:
+            await client.set("a", 1)
+            assert await client.get("a") == b"1"
+            await client.set("a", 2)
+
+    with pytest.raises(
+        AssertionError, match=r"request 1, `SET a 1` \(\S+py:\d+\), is acknowledged"
+    ) as failure:
+        try_faults(lambda: run(work), "lost_write")
+    assert "; 1 failed" in str(failure.value)
+
+
+def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_once(redis_server):
+    def test():
+        assert redis_server.client().incr("a") == 1
+        redis_server.client(**NO_RETRY).get("a")
+
+    lines = report_of(redis_server, test).splitlines()
+    assert Counter(line.split()[0] for line in lines if line)["fails"] == 2
+    assert lines[0].startswith("fails when the reply to request 1, `INCRBY a 1` (")
+    assert lines[0].endswith("is lost: the client sent it again")
+    assert lines[1].startswith("  wrong result at ")
+    assert any(line.startswith("  an error of the client reached the application") for line in lines)
+    assert lines[-3].endswith("is lost [lost_reply:get:1]")
+    assert lines[-1] == "4 of 4 points tried in 2 requests; 3 failed"
+    for allowed in (True, redis.ConnectionError):
+        assert report_of(redis_server, test, allow_errors=allowed).endswith("2 ended with an allowed error")
+    assert report_of(redis_server, test, allow_errors=KeyError).endswith("3 failed")
+
+
+def test_the_summary_tells_of_a_sample_and_of_requests_that_differ(redis_server):
+    client, counts = redis_server.client(), itertools.chain([9], itertools.repeat(0))
+    summary = try_faults(lambda: [client.get(n) for n in range(next(counts))], budget=3, seed=7)
+    assert summary == (
+        "0 of 18 points tried in 9 requests (a sample of 3 with seed 7); 0 failed; "
+        "3 not reached, because the requests differ from run to run"
+    )
+
+
+def test_a_test_that_cannot_be_repeated_is_told_so(redis_server):
+    runs = itertools.count()
+
+    def test():
+        redis_server.client().get("a")
+        assert next(runs) == 0
+
+    assert report_of(redis_server, test).startswith("It also fails when it is repeated without a fault")
+
+
+def test_it_is_a_failure_if_no_fault_applies(redis_server):
+    assert "no request at which" in report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
+
+
+@pytest.mark.slow
+def test_a_run_without_end_is_ended(redis_server):
+    def test():
+        with contextlib.suppress(redis.ConnectionError):
+            redis_server.client(**NO_RETRY).rpush("jobs", 1)
+        redis_server.client().blpop("jobs", 4)
+
+    report = report_of(redis_server, test, "lost_request", timeout_s=0.5)
+    assert "no end at" in report
+    assert "has not ended within 0.5 s" in report
+
+
+SUITE = """
+import unittest
+import pytest
+
+SETUPS = []
+
+@pytest.fixture(scope="module")
+def shared():
+    SETUPS.append("module")
+    yield
+    SETUPS.append("end")
+
+@pytest.fixture
+def client(redis_server, shared):
+    client = redis_server.client()
+    assert client.incr("from a fixture") == 1
+    return client
+
+@pytest.mark.redis_faults("lost_reply")
+def test_pay(client):
+    assert client.incr("paid") == 1
+
+@pytest.mark.asyncio
+@pytest.mark.redis_faults("lost_reply")
+async def test_pay_later(async_redis_server):
+    async with async_redis_server.client() as client:
+        assert await client.incr("paid") == 1
+
+@pytest.mark.xfail(strict=True)
+@pytest.mark.redis_faults
+def test_known(client):
+    assert client.incr("paid") == 1
+
+@pytest.mark.redis_faults(budget=1)
+class TestFresh:
+    def test_object(self, client):
+        assert not vars(self)
+        self.value = client.get("a")
+
+class TestUnit(unittest.TestCase):
+    @pytest.fixture(autouse=True)
+    def _client(self, client):
+        self.client = client
+
+    @pytest.mark.redis_faults
+    def test_case(self):
+        self.assertEqual(self.client.incr("paid"), 1)
+
+@pytest.mark.redis_faults("crash")
+def test_wrong_marker(client):
+    pass
+
+def test_unmarked(client):
+    assert SETUPS == ["module"]
+    assert client.incr("paid") == 1
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.long)])
+def test_the_marker(pytester, workers):
+    pytester.makepyfile(test_shop=SUITE, test_then="def test_next(): pass")
+    result = pytester.runpytest_subprocess(*OPTIONS, "-n", workers)
+    result.assert_outcomes(passed=3, failed=4, xfailed=1)
+    result.stdout.fnmatch_lines_random(
+        [
+            "fails when the reply to request 1, `INCRBY paid 1` (test_shop.py:20), is lost: *sent it again",
+            "  replay: pytest test_shop.py::test_pay --redis-fault-at=lost_reply:incrby:1",
+            "fails when the reply to request 1, `INCRBY paid 1` (test_shop.py:26), is lost: *sent it again",
+            "  wrong result at test_shop.py:46:",
+            "redis_faults: there is no kind of fault 'crash', but lost_request, *",
+            "*::test_object: 1 of 2 points tried in 1 request (a sample of 1 with seed 0); 0 failed",
+            "7 of 8 points tried in 5 tests.",
+        ]
+    )
+
+
+@pytest.mark.slow
+def test_the_options(pytester):
+    pytester.makepyfile(test_shop=SUITE)
+
+    def run(*options):
+        return pytester.runpytest_inprocess(*OPTIONS, "test_shop.py::test_unmarked", *options)
+
+    run("--redis-faults").assert_outcomes(failed=1)
+    run("--redis-faults", "--redis-fault-kinds=lost_request").assert_outcomes(passed=1)
+    result = run("--redis-fault-at=lost_reply:incrby:1")
+    result.stdout.fnmatch_lines(["E * assert 2 == 1", "*test_unmarked: fails when the reply to request 1, *"])
+    run("--redis-fault-at=nowhere").stderr.fnmatch_lines(["*'nowhere' is not a point*"])
