@@ -40,7 +40,9 @@ async def test_impossible_ones(begin: Callable[[NodeFaults], int], reason: str) 
 
 async def test_misspelt_arguments_are_told_with_those_that_there_are() -> None:
     async with Server() as server:
-        with pytest.raises(TypeError, match="no command, but commands, key, slots, times, probability"):
+        with pytest.raises(
+            TypeError, match="no command, but commands, key, slots, after, times, probability"
+        ):
             server.faults.error("BUSY", command="get")  # type: ignore[call-arg]
         with pytest.raises(TypeError, match="latency"):
             server.faults.wire(latency=5)  # type: ignore[call-arg]
