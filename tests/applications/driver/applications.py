@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -16,6 +17,8 @@ class Application:
     command: str
     in_cluster: bool = False
     """Whether the application runs a second time, with a cluster."""
+    cluster_errors: frozenset[str] | None = None
+    """The rules of the errors that the cluster check must find; None if it runs without that check."""
 
 
 @dataclass(frozen=True)
@@ -34,7 +37,7 @@ class Project:
     applications: tuple[Application, ...]
 
 
-def _python(directory: str, name: str, *, in_cluster: bool = False) -> Project:
+def _python(directory: str, name: str, **options: Any) -> Project:
     return Project(
         f"python/{directory}",
         (),
@@ -42,20 +45,25 @@ def _python(directory: str, name: str, *, in_cluster: bool = False) -> Project:
             "{uv} venv --quiet --python {python} .venv",
             "{uv} pip install --quiet --python .venv -r requirements.txt",
         ),
-        (Application(name, "env PYTHONPATH=.. .venv/bin/python main.py", in_cluster),),
+        (Application(name, "env PYTHONPATH=.. .venv/bin/python main.py", **options),),
     )
 
 
-def _node(directory: str, name: str, *, in_cluster: bool = False) -> Project:
+def _node(directory: str, name: str, *others: Application, **options: Any) -> Project:
     return Project(
         f"node/{directory}",
         ("node", "npm"),
         ("npm ci --silent --ignore-scripts",),
-        (Application(name, "node main.mjs", in_cluster),),
+        (Application(name, "node main.mjs", **options), *others),
     )
 
 
 _JAVA = "java -XX:TieredStopAtLevel=1 -cp target/classes:{classpath}"
+_BULLMQ_WITHOUT_TAG = Application(
+    "BullMQ without a hash tag",
+    "env BULLMQ_PREFIX=bull node main.mjs",
+    cluster_errors=frozenset({"cross_slot", "transaction", "undeclared_key"}),
+)
 
 # The slowest projects come first, so that none of them runs alone at the end.
 PROJECTS = (
@@ -71,9 +79,9 @@ PROJECTS = (
             Application("Spring Data Redis", f"{_JAVA} WithSpringStreams", in_cluster=True),
         ),
     ),
-    _python("celery", "Celery"),
-    _node("bullmq", "BullMQ", in_cluster=True),
-    _python("rq", "RQ"),
+    _python("celery", "Celery", cluster_errors=frozenset({"cross_slot", "transaction"})),
+    _node("bullmq", "BullMQ", _BULLMQ_WITHOUT_TAG, in_cluster=True, cluster_errors=frozenset()),
+    _python("rq", "RQ", cluster_errors=frozenset({"cross_slot", "transaction"})),
     _python("dramatiq", "dramatiq"),
     _python("huey", "huey"),
     Project("ruby", ("ruby", "sidekiq"), (), (Application("Sidekiq", "ruby main.rb"),)),
@@ -82,6 +90,6 @@ PROJECTS = (
     _python("taskiq", "taskiq", in_cluster=True),
     _python("saq", "SAQ"),
     _python("arq", "arq"),
-    _python("locks", "redis-py's locks", in_cluster=True),
+    _python("locks", "redis-py's locks", in_cluster=True, cluster_errors=frozenset()),
     _python("channels", "channels_redis"),
 )

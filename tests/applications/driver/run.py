@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shlex
+import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -49,6 +51,10 @@ class Run(Parts):
             return
         for application in project.applications:
             self._part(application.name, partial(self._on_server, application, home))
+            if application.cluster_errors is not None and self._real_server is None:
+                self._part(
+                    f"the cluster check of {application.name}", partial(self._checked, application, home)
+                )
             if application.in_cluster:
                 self._part(f"{application.name} in a cluster", partial(self._in_cluster, application, home))
 
@@ -65,6 +71,27 @@ class Run(Parts):
         program = OURS if self._real_server is None else (self._real_server,)
         with place(1) as (port, directory), standalone(port, directory, program):
             return self._application(application, home, [port])
+
+    def _checked(self, application: Application, home: Path) -> str:
+        """Run the application on one server with the cluster check, and compare the rules of its errors."""
+        report_path, passed = home / "cluster-check.json", home / "passed"
+        passed.unlink(missing_ok=True)
+        command = [*OURS, "run", "--standalone", "--cluster-check-json", str(report_path), "--", "sh", "-c"]
+        command += [
+            f'"$@" "$REDIS_NODES" && touch {passed.name}',
+            "sh",
+            *self._words(application.command, home),
+        ]
+        try:
+            run_command(command, home, _APPLICATION_LIMIT_S)
+        except subprocess.CalledProcessError:
+            if not (application.cluster_errors and passed.exists()):
+                raise
+        report = json.loads(report_path.read_text())
+        errors, warnings = ({each["rule"] for each in report[kind]} for kind in ("errors", "warnings"))
+        if errors != application.cluster_errors or not report["requests"]:
+            raise AssertionError(f"the errors in {report['requests']} requests are {sorted(errors)}")
+        return f"errors {sorted(errors)}, warnings {sorted(warnings)}"
 
     def _in_cluster(self, application: Application, home: Path) -> str:
         with self._cluster() as ports:

@@ -14,7 +14,7 @@ const connection = () => {
   connections.push(made)
   return made
 }
-const options = () => ({ connection: connection(), prefix: '{bull}' })
+const options = () => ({ connection: connection(), prefix: process.env.BULLMQ_PREFIX ?? '{bull}' })
 
 const queue = new Queue('work', options())
 const events = new QueueEvents('work', options())
