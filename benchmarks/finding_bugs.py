@@ -92,7 +92,8 @@ def _measure_faults(runs: int) -> None:
         "| seconds (CPU seconds) that a fault adds | cluster | sentinels | server |\n|---|---:|---:|---:|"
     )
     rows: dict[str, list[str]] = defaultdict(lambda: [""] * 3)
-    for column, hosted in enumerate((Cluster(), SentinelGroup(), Server())):
+    forms: tuple[Any, ...] = Cluster(), SentinelGroup(), Server()
+    for column, hosted in enumerate(forms):
         with hosted as servers:
             with injecting(None, None) as counted:
                 _write_and_read(servers)

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.server.groups.readiness import driver_of, hasten, is_ready
+from pyredis_cluster.server.groups import readiness
+from pyredis_cluster.server.groups.readiness import driver_of, hasten
 from pyredis_cluster.testing.fault_runs.points import Fault
 from pyredis_cluster.testing.faults import NodeFaults
 from pyredis_cluster.testing.local_client import LocalClient
 from pyredis_cluster.testing.node import until
-from pyredis_cluster.testing.obstacles import are_caught_up, follows, obstacles_of_any
+from pyredis_cluster.testing.obstacles import are_caught_up, follows, is_ready
 from pyredis_cluster.testing.slot_migration import MigrationSteps
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ class Shard:
     """The node that a request goes to, with its replicas.
 
     The methods that wait move the servers' clock. They raise TimeoutError if the nodes do not get ready, and
-    LookupError if they end meanwhile.
+    LookupError if they end meanwhile or are not ready to begin with.
     """
 
     def __init__(self, deployment: Deployment, node: Member) -> None:
@@ -84,6 +85,8 @@ class Shard:
 
     async def catch_up(self) -> None:
         """Wait until the replicas have all earlier writes, so that a run has no other fault than its own."""
+        if not is_ready(self._running()):
+            raise LookupError("they had another fault")
         nodes = [self.node, *self._replicas]
         await until(lambda: are_caught_up(nodes), _CAUGHT_UP_S, "the replicas have caught up")
 
@@ -164,11 +167,11 @@ class Shard:
         """Move the other keys, and wait until all nodes know the new owner of the slot."""
         await migration.finish(self._primaries())
         driver_of(migration.target).announce()
-        await self._until(lambda: not any(obstacles_of_any(self._running())))
+        await self._until(lambda: is_ready(self._running()))
 
     def _has_failed_over(self) -> bool:
         if self._is_cluster:
-            return not any(obstacles_of_any(self._running()))
+            return is_ready(self._running())
         ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
         sentinels = [each.server.sentinel for each in self._sentinels() if each.server.sentinel]
         masters = [master for each in sentinels for master in each.core.state.masters.values()]
@@ -178,14 +181,14 @@ class Shard:
         """Whether all replicas are in sync again, and clients are told the present roles."""
         nodes = self._running()
         if not self._is_cluster:
-            return not any(obstacles_of_any([each for each in nodes if each.server.sentinel is None]))
+            return is_ready([each for each in nodes if each.server.sentinel is None])
         for each in (self.node, *self._replicas):
             hasten(each.server)
         ports = [each.port for each in nodes]
         known = [known for each in nodes for known in driver_of(each).core.state.nodes.values()]
         return (
-            not any(obstacles_of_any(nodes))
-            and all(is_ready(each.server, ports) for each in nodes)
+            is_ready(nodes)
+            and all(readiness.is_ready(each.server, ports) for each in nodes)
             and not any(
                 _is_suspected(each) for each in known if self.node.port in (each.tcp_port, each.tls_port)
             )
