@@ -24,6 +24,7 @@ Stack = list[FrameType]
 """The frames of a thread or task, innermost first."""
 
 CLIENT_LIBRARIES: Final = frozenset({"redis", "valkey", "coredis", "aioredis", "glide", "glide_shared"})
+_LOOP_METHODS: Final = ("run", "run_forever")
 _HOLDERS: Final = ("_sock", "_writer", "_transport")
 """The attributes in which the connection objects of client libraries keep their sockets."""
 
@@ -31,6 +32,12 @@ _HOLDERS: Final = ("_sock", "_writer", "_transport")
 def caller_of(address: str) -> str:
     """The line that waits for a reply to the client at `address`, such as `shop.py:31`; empty if unknown."""
     port = address.rpartition(":")[2]
+    # With a direct connection, the sender is this very thread.
+    here = _frames_from(sys._getframe())
+    if any(port in _ports_in([frame]) for frame in filter(_is_of_client, here)) and (
+        lines := _lines_of([here])
+    ):
+        return lines.pop()
     threads = [_frames_from(frame) for frame in sys._current_frames().values()]
     tasks = [_frames_of(task) for loop in _loops_in(threads) for task in asyncio.all_tasks(loop)]
     clients = [(stack, _ports_in(stack)) for stack in threads + tasks if any(map(_is_of_client, stack))]
@@ -45,9 +52,9 @@ def caller_of(address: str) -> str:
 def _frames_from(frame: FrameType | None) -> Stack:
     stack: Stack = []
     # The frames outside an event loop only run that loop, and are not the callers of its tasks.
-    while frame is not None and not (stack and _self_of(stack[-1])):
+    while frame is not None:
         stack.append(frame)
-        frame = frame.f_back
+        frame = None if frame.f_code.co_name in _LOOP_METHODS and _self_of(frame) else frame.f_back
     return stack
 
 
@@ -61,14 +68,14 @@ def _frames_of(task: asyncio.Task[Any]) -> Stack:
 
 
 def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
-    found = [_self_of(frame) for stack in threads for frame in stack]
+    found = [_self_of(frame) for stack in threads for frame in stack[-1:]]
     loops = [vars(each).get("_loop") if isinstance(each, asyncio.Runner) else each for each in found]
     return {each for each in loops if isinstance(each, asyncio.AbstractEventLoop)}
 
 
 def _self_of(frame: FrameType) -> object:
     """The object whose method runs in a frame of asyncio that runs a loop; None for any other frame."""
-    runs_loop = frame.f_code.co_name in ("run", "run_forever") and _package_of(frame) == "asyncio"
+    runs_loop = frame.f_code.co_name in _LOOP_METHODS and _package_of(frame) == "asyncio"
     return frame.f_locals.get("self") if runs_loop else None
 
 

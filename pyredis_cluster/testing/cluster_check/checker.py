@@ -61,7 +61,7 @@ class Checker:
             keys = argv[1:2] if entry.key_mode == ONE_KEY else routed_keys(session, entry, argv)
             found = violations.of_request(session, entry, argv, keys)
             self._request_count += bool(keys or found)
-            self._note(session, found, keys, requests=entry.key_mode != KEYLESS)
+            self._note(session, found, keys, requests=int(entry.key_mode != KEYLESS))  # EXEC adds none.
         proceed(session, argv)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
