@@ -19,6 +19,7 @@ from pyredis_cluster.execution.clients.gate_bits import (
     GATE_ASYNC_LOADING,
     GATE_BLOCKED,
     GATE_BUSY,
+    GATE_INTERCEPTED,
     GATE_LINK_DOWN,
     GATE_LOADING,
     GATE_MULTI,
@@ -74,6 +75,7 @@ keep_old_names(globals())
 
 _GATE_UNFINISHED = GATE_BLOCKED | GATE_POSTPONED
 _GATE_BESIDES_MULTI = ~GATE_MULTI
+_GATE_CHECKED = ~(GATE_MULTI | GATE_INTERCEPTED)
 
 _QUEUES_NOTHING = frozenset({"exec", "discard", "quit", "reset"})
 _ALLOWED_SUBSCRIBED = frozenset(
@@ -174,7 +176,7 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
         return redirected
     # Skip the remaining checks if none applies. This speeds up EXEC, subcommands, and requests for slots that
     # are being migrated.
-    if session.gate & _GATE_BESIDES_MULTI or server.gate or server.maxmemory:
+    if (session.gate | server.gate) & _GATE_CHECKED or server.maxmemory:
         flags = _flags_of(session, entry, argv)
         if session.follows_redirects and (redirected := redirection_to_primary(session, flags)):
             # During a failover, postpone the request: the future primary would redirect the client back here.

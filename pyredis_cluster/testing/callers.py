@@ -114,9 +114,10 @@ def _lines_of(stacks: list[Stack]) -> set[str]:
 
 def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
     """The first of these frames and line numbers that belongs to no library; empty if there is none."""
+    libraries = ("<", *_library_folders())
     for frame, number in places:
         path = frame.f_code.co_filename
-        if not path.startswith(("<", *_library_folders())):
+        if not path.startswith(libraries):
             return f"{from_here(path)}:{number}"
     return ""
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
-from pyredis_cluster.execution.interfaces.connection import NoConnection
+from pyredis_cluster.testing.local_client import LocalClient
 from pyredis_cluster.testing.loop_thread import SHARED
 
 if TYPE_CHECKING:
@@ -58,6 +58,6 @@ def is_application(session: Session) -> bool:
     """Whether the client is neither a sentinel, a primary, nor a method of a test such as `node.run`."""
     return not (
         session.obeys
-        or isinstance(session.connection, NoConnection)
+        or type(session.connection) is LocalClient
         or (session.name and _is_sentinel_name(session.name))
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import Final
 
 from pyredis_cluster.execution.monitoring.redaction import redacted
@@ -53,7 +54,12 @@ def shape_of(key: bytes) -> str:
 
     `cart:ann` gives `cart:*`, `{ann}:cart` gives `{*}:cart`, and `job17` gives `job*`.
     """
-    key = _TAG.sub(b"{*}", key[: 4 * _MOST_BYTES], count=1)
+    return _shape_of(key[: 4 * _MOST_BYTES])
+
+
+@lru_cache(maxsize=1024)
+def _shape_of(key: bytes) -> str:
+    key = _TAG.sub(b"{*}", key, count=1)
     if namespace := _NAMESPACE.match(key):
         key = namespace[0] + b"*"
     return word_text(_NUMBER.sub(b"*", key))

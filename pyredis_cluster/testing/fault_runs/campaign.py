@@ -9,7 +9,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from pyredis_cluster.testing.fault_runs.outcomes import Failure, Run, Verdict
-from pyredis_cluster.testing.fault_runs.points import KINDS, Point, checked_kinds, points_of, sample
+from pyredis_cluster.testing.fault_runs.points import (
+    KINDS,
+    Moment,
+    Point,
+    Sent,
+    checked_kinds,
+    points_of,
+    sample,
+)
 from pyredis_cluster.testing.request_texts import counted
 
 BUDGET: Final = 100
@@ -49,7 +57,7 @@ class Campaign:
     def __init__(self, choice: Choice, undisturbed: Run, duration_s: float) -> None:
         self._choice = choice
         self._request_count = len(undisturbed.requests)
-        self._repeats = Counter(sent.digest for sent in undisturbed.requests)
+        self._repeats = _repeats_in(undisturbed.requests)
         points = list(points_of(undisturbed.requests, choice.kinds))
         self.point_count = len(points)
         self.plan = sample(points, choice.budget, choice.seed)
@@ -83,8 +91,8 @@ class Campaign:
         run.requests = []
 
     def _condition(self, run: Run) -> str:
-        digest = run.hit and run.hit.digest
-        is_resent = sum(sent.digest == digest for sent in run.requests) > max(self._repeats[digest or 0], 1)
+        moment = run.hit.moment if run.hit is not None else None
+        is_resent = moment is not None and _repeats_in(run.requests)[moment] > self._repeats[moment]
         return condition_of(run) + (": the client sent it again" if is_resent else "")
 
     @property
@@ -112,6 +120,16 @@ class Campaign:
             return f"There is no request at which any of these can happen: {', '.join(self._choice.kinds)}."
         groups = [equal for verdict in Verdict for equal in self._failures[verdict].values()]
         return "\n\n".join([*("\n".join(_lines(equal, replay)) for equal in groups), self.summary()])
+
+
+def _repeats_in(requests: Sequence[Sent]) -> dict[Moment, int]:
+    """For each request, the number of equal ones that come after it."""
+    left = Counter(sent.digest for sent in requests)
+    repeats = {}
+    for sent in requests:
+        left[sent.digest] -= 1
+        repeats[sent.moment] = left[sent.digest]
+    return repeats
 
 
 def condition_of(run: Run) -> str:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import hiredis
 
-from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, WRITE
+from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, RUNS_COMMANDS, WRITE
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
@@ -151,7 +151,7 @@ class Injector:
             assert self._shard is not None
             proceed(session, argv)
             asyncio.get_running_loop().call_soon(self._shard.release_replication)
-        elif fault is Fault.LOST_REPLY and BLOCKING in entry.command.flags and session.transaction is None:
+        elif fault is Fault.LOST_REPLY and _may_reply_later(session, entry):
             self._before(shard, session, argv, self._lose_later_reply(session))
         elif fault is Fault.LOST_REQUEST or fault is Fault.LOST_REPLY:
             self._shard, faults = shard, NodeFaults(shard.node.server)
@@ -234,6 +234,13 @@ class Injector:
         if self._shard is not None:
             self.run.story = short_story(list(self._shard.deployment.timeline.events))
         return self.run
+
+
+def _may_reply_later(session: Session, entry: Entry) -> bool:
+    """Whether the request may block, or run a script that goes on after the handler has returned."""
+    if session.transaction is not None:
+        return entry.command.name == "exec"
+    return bool(entry.command.flags & (BLOCKING | RUNS_COMMANDS))
 
 
 def _follows_ask(session: Session) -> bool:

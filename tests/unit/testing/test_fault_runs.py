@@ -101,6 +101,14 @@ def test_a_connection_breaks_before_or_after_the_request(redis_server, fault, va
     assert redis_server._node.server.state.gate == 0
 
 
+@pytest.mark.parametrize("point", ["lost_reply:eval:1", "lost_reply:exec:1"])
+def test_a_script_with_a_loop_runs_before_its_reply_is_lost(redis_server, point):
+    pipeline = redis_server.client(**NO_RETRY).pipeline(transaction="exec" in point)
+    with at(point), pytest.raises(redis.ConnectionError):
+        pipeline.eval("for i = 1, 2 do redis.call('INCR', KEYS[1]) end", 1, "a").execute()
+    assert redis_server.run("GET", "a") == b"2"
+
+
 def test_the_reply_of_a_blocked_request_is_lost_when_it_comes(redis_server):
     def push():
         while not redis_server.client().info()["blocked_clients"]:
@@ -201,6 +209,16 @@ def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_onc
     for allowed in (True, redis.ConnectionError):
         assert report_of(redis_server, test, allow_errors=allowed).endswith("2 ended with an allowed error")
     assert report_of(redis_server, test, allow_errors=KeyError).endswith("3 failed")
+
+
+def test_a_repetition_that_the_test_always_makes_is_no_retry(redis_server):
+    def test():
+        for _ in range(2):
+            with contextlib.suppress(redis.ConnectionError):
+                redis_server.client(**NO_RETRY).incr("a")
+        assert redis_server.run("GET", "a") == b"2"
+
+    assert report_of(redis_server, test, "lost_request").splitlines()[0].endswith("is lost before it runs")
 
 
 def test_the_summary_tells_of_a_sample_and_of_requests_that_differ(redis_server):
