@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -44,13 +43,12 @@ class Checker:
         self._findings = Findings()
         self._spread = Spread()
         self._rounds: dict[str, _Round] = {}
-        self._seen_in_test: Counter[int] = Counter()
         self._request_count = self._allowed_count = 0
 
     def begin_test(self, test: str, allowed: AllowList) -> None:
         """Count the next requests as those of `test`, in which `allowed` accepts further cases."""
         self._findings.merge(self._of_incomplete_rounds())
-        self._rounds, self._seen_in_test = {}, Counter()
+        self._rounds = {}
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
@@ -91,13 +89,15 @@ class Checker:
         if not finding.count:
             finding.example, finding.slots = request_text(*violation.requests), slots_by_key(keys)
         finding.count += 1
-        self._seen_in_test[id(finding)] += 1
-        seen = self._seen_in_test[id(finding)]
-        if seen == 1 and self._test:
+        is_new_test = bool(self._test) and finding.tests[-1:] != [self._test]
+        if is_new_test:
             finding.tests.append(self._test)
-        # The search for the line takes longer than a request, so do it only for the 1st, 2nd, 4th, 8th, ...
-        if seen.bit_count() == 1 and (line := caller_of(session.address)) and line not in finding.lines:
-            finding.lines.append(line)
+        # The search for the line takes longer than a request. So do it once in each test, and for the 1st,
+        # 2nd, 4th, 8th, ... request of a finding.
+        if is_new_test or finding.count.bit_count() == 1:
+            line = caller_of(session.address)
+            if line and line not in finding.lines:
+                finding.lines.append(line)
 
     def _findings_for(self, session: Session, violation: violations.Violation) -> Findings:
         server = session.server

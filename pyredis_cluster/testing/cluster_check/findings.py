@@ -57,7 +57,9 @@ class Findings:
 
     def group(self, rule: str, command: str, shapes: list[str]) -> Finding:
         """The finding for such requests. A new one has the count 0."""
-        if (rule, command, *shapes) not in self._groups and len(self._groups) >= _MOST_GROUPS:
+        if finding := self._groups.get((rule, command, *shapes)):
+            return finding
+        if len(self._groups) >= _MOST_GROUPS:
             shapes = ["*"]
         return self._groups.setdefault((rule, command, *shapes), Finding(rule, command, shapes))
 
