@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
+from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server, try_faults, virtual_time
 from pyredis_cluster.testing import (
     awaitable,
     awaitable_sentinels,
@@ -73,6 +73,9 @@ def reference() -> str:
     """Return the text of docs/reference/api.md, the reference of the testing API."""
     parts = ["# Testing API", _ABOUT, "## Fixtures", _fixtures()]
     parts += ["## `virtual_time`", f"`{_signature(virtual_time, 'virtual_time')}`", _text(virtual_time)]
+    parts += ["## `try_faults`", f"`{_signature(try_faults, 'try_faults')}`", _text(try_faults)]
+    parts += ["## `ClusterCheck`", f"`{_signature(ClusterCheck, 'ClusterCheck')}`", _text(ClusterCheck)]
+    parts += [f"`report()`: {_text(ClusterCheck.report)}"]
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
     parts += ["## `Event`", _text(Event)]

@@ -117,7 +117,7 @@ def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
     libraries = ("<", *_library_folders())
     for frame, number in places:
         path = frame.f_code.co_filename
-        if not path.startswith(libraries):
+        if not path.startswith(libraries) and not _is_of_client(frame):
             return f"{from_here(path)}:{number}"
     return ""
 

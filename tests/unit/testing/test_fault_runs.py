@@ -27,6 +27,10 @@ pytest_plugins = "pytester"
 
 OPTIONS = ("-q", "-W", "error", "-o", "asyncio_default_fixture_loop_scope=function")
 NO_RETRY = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)}
+RETRY = {  # Before version 6, redis-py does not retry by default.
+    "retry": redis.retry.Retry(redis.backoff.ConstantBackoff(0.005), 1000),
+    "retry_on_error": [redis.ConnectionError],
+}
 
 
 def at(point):
@@ -172,7 +176,7 @@ def test_a_replica_is_behind_unless_the_client_waits_for_it(redis_cluster, waits
 
 def test_a_server_with_an_aof_comes_back_with_its_data():
     with Server(config={"appendonly": True}) as server, at("kill:incrby:2"):
-        client = server.client(retry=redis.retry.Retry(redis.backoff.ConstantBackoff(0.01), 500))
+        client = server.client(**RETRY)
         assert [client.incr("a"), client.incr("a")] == [1, 2]
         assert "is killed" in server.story
 
@@ -195,7 +199,7 @@ def test_servers_in_the_loop_of_the_test_may_end_during_a_fault(run):
 
 def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_once(redis_server):
     def test():
-        assert redis_server.client().incr("a") == 1
+        assert redis_server.client(**RETRY).incr("a") == 1
         redis_server.client(**NO_RETRY).get("a")
 
     lines = report_of(redis_server, test).splitlines()
@@ -258,9 +262,9 @@ def test_a_run_without_end_is_ended(redis_server):
 
 SUITE = """
 import unittest
-import pytest
+import pytest, redis.asyncio
 
-SETUPS = []
+SETUPS, ERRORS = [], [redis.ConnectionError]
 
 @pytest.fixture(scope="module")
 def shared():
@@ -270,7 +274,7 @@ def shared():
 
 @pytest.fixture
 def client(redis_server, shared):
-    client = redis_server.client()
+    client = redis_server.client(retry_on_error=ERRORS)
     assert client.incr("from a fixture") == 1
     return client
 
@@ -281,7 +285,7 @@ def test_pay(client):
 @pytest.mark.asyncio
 @pytest.mark.redis_faults("lost_reply")
 async def test_pay_later(async_redis_server):
-    async with async_redis_server.client() as client:
+    async with async_redis_server.client(retry_on_error=ERRORS) as client:
         assert await client.incr("paid") == 1
 
 @pytest.mark.xfail(strict=True)

@@ -1,0 +1,38 @@
+"""The reports on the pages of the cluster check and of the runs with faults are real ones."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+pytest_plugins = "pytester"
+
+pytestmark = pytest.mark.slow
+
+TASKS = Path(__file__).parent.parent / "docs/tasks"
+
+
+def steady_lines(text: str) -> list[str]:
+    """The lines without the stories, whose ports and times vary."""
+    return [line.rstrip() for line in text.splitlines() if not re.match(r" +\+\d", line)]
+
+
+@pytest.mark.parametrize(
+    ("page", "options"), [("cluster-check.md", ["--redis-cluster-check"]), ("faults-at-every-request.md", [])]
+)
+def test_the_report_and_the_examples(pytester: pytest.Pytester, page: str, options: list[str]) -> None:
+    text = (TASKS / page).read_text("utf-8")
+    for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
+        if name := re.match(r"# (\S+)\n", block):
+            (pytester.path / name[1]).write_text(block, "utf-8")
+        else:
+            names: dict[str, object] = {}
+            exec(block, names)
+            (test,) = [value for name, value in names.items() if name.startswith("test_")]
+            test()
+    result = pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *options)
+    (report,) = re.findall(r"```text\n(.*?)```", text, re.DOTALL)
+    assert result.ret == 1
+    assert "\n".join(steady_lines(report)) in "\n".join(steady_lines(result.stdout.str()))
