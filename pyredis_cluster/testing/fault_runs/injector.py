@@ -7,7 +7,7 @@ import contextlib
 import math
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import hiredis
 
@@ -48,6 +48,36 @@ def is_counted(entry: Entry) -> bool:
     return is_work and command.name not in _OF_RESHARDING
 
 
+class _Arrival(NamedTuple):
+    """A counted request that has not run yet, and the node that has got it."""
+
+    shard: Shard
+    session: Session
+    entry: Entry
+    argv: Request
+    proceed: Proceed
+
+    def run(self) -> bool:
+        """Run the request. Returns whether it has changed data, or may do so when its wait is over."""
+        session, keyspace = self.session, self.session.server.keyspace
+        dirty = keyspace.dirty
+        self.proceed(session, self.argv)
+        may_write = self.entry.may_write or self.entry.command.name == "exec"
+        return keyspace.dirty != dirty or (may_write and session.blocked is not None)
+
+    @property
+    def may_reply_later(self) -> bool:
+        """Whether the request may block, or run a script that goes on after the handler has returned."""
+        if self.session.transaction is not None:
+            return self.entry.command.name == "exec"
+        return bool(self.entry.command.flags & (BLOCKING | RUNS_COMMANDS))
+
+    @property
+    def follows_ask(self) -> bool:
+        """Whether the client may be in the middle of what a half-way slot has asked of it."""
+        return self.session.is_asking or self.session.transaction is not None
+
+
 class Injector:
     """An `Interceptor` for one run, with the fault at `point` unless that is None. It fills in `run`."""
 
@@ -70,41 +100,16 @@ class Injector:
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Count a request, and run it with the fault if this is its point."""
-        if argv is self._prepared or not is_application(session):
-            self._prepared = None if argv is self._prepared else self._prepared
-            proceed(session, argv)
-        elif not self._traffic.holds(session, argv):
+        if argv is self._prepared:
+            self._prepared = None
+        elif is_application(session):
+            if self._traffic.holds(session, argv):
+                return
             entry = session.server.table.find(argv)
             if entry is not None and entry.takes(len(argv)) and is_counted(entry):
-                self._at_request(session, entry, argv, proceed)
-            else:
-                proceed(session, argv)
-
-    def _at_request(self, session: Session, entry: Entry, argv: Request, proceed: Proceed) -> None:
-        shard, point = self._shard_of(session), self.run.point
-        sent = self._count(shard, session, entry, argv)
-        if point is not None and sent.moment == point.at and point.fault in sent.faults:
-            self._inject(point.fault, shard, sent, session, entry, argv, proceed)
-        elif point is not None and sent.moment == point.since:
-            self._before(shard, session, argv, self._fall_behind(shard))
-        elif self._shard is not None and self._migration is not None and not _follows_ask(session):
-            migration, self._migration = self._migration, None
-            self._before(self._shard, session, argv, self._shard.finish_migration(migration))
-        else:
-            if (
-                self._shard is not None
-                and entry.command.name in ("wait", "waitaof")
-                and point
-                and point.since
-            ):
-                self._shard.release_replication()  # The replica is only late, so the wait for it ends.
-                self.run.obstacle = "the client waits for the replica"
-            dirty = session.server.keyspace.dirty
-            proceed(session, argv)
-            may_write_later = session.blocked is not None and (
-                entry.may_write or entry.command.name == "exec"
-            )
-            sent.has_written = session.server.keyspace.dirty != dirty or may_write_later
+                self._at_request(_Arrival(self._shard_of(session), session, entry, argv, proceed))
+                return
+        proceed(session, argv)
 
     def _shard_of(self, session: Session) -> Shard:
         return next(
@@ -114,7 +119,25 @@ class Injector:
             if node.is_up and node.server.state is session.server
         )
 
-    def _count(self, shard: Shard, session: Session, entry: Entry, argv: Request) -> Sent:
+    def _at_request(self, arrival: _Arrival) -> None:
+        sent, point = self._count(arrival), self.run.point
+        if point is None:
+            sent.has_written = arrival.run()
+        elif sent.moment == point.at and point.fault in sent.faults:
+            self._inject(point.fault, arrival, sent)
+        elif sent.moment == point.since:
+            self._before(arrival, arrival.shard, self._fall_behind(arrival.shard))
+        elif self._shard is not None and self._migration is not None and not arrival.follows_ask:
+            migration, self._migration = self._migration, None
+            self._before(arrival, self._shard, self._shard.finish_migration(migration))
+        else:
+            if self._shard is not None and point.since and sent.moment.command in ("wait", "waitaof"):
+                self._shard.release_replication()  # The replica is only late, so the wait for it ends.
+                self.run.obstacle = "the client waits for the replica"
+            arrival.run()
+
+    def _count(self, arrival: _Arrival) -> Sent:
+        shard, session, entry, argv, _ = arrival
         command = entry.command.name.lower().replace("|", "-")
         self._occurrences[command] += 1
         requests = [argv]
@@ -132,39 +155,33 @@ class Injector:
         self.run.requests.append(sent)
         return sent
 
-    def _inject(
-        self,
-        fault: Fault,
-        shard: Shard,
-        sent: Sent,
-        session: Session,
-        entry: Entry,
-        argv: Request,
-        proceed: Proceed,
-    ) -> None:
-        if fault is Fault.STALE_READ and not (self._shard and self._shard.is_behind(shard.node)):
-            proceed(session, argv)
-            return
-        self.run.hit, self.run.line = sent, caller_of(session.address)
-        shard.note(f"gets request {sent.number}, with {fault.name.lower()}: {sent.text}")
+    def _inject(self, fault: Fault, arrival: _Arrival, sent: Sent) -> None:
+        shard, session = arrival.shard, arrival.session
         if fault is Fault.STALE_READ:
-            assert self._shard is not None
-            proceed(session, argv)
-            asyncio.get_running_loop().call_soon(self._shard.release_replication)
-        elif fault is Fault.LOST_REPLY and _may_reply_later(session, entry):
-            self._before(shard, session, argv, self._lose_later_reply(session))
+            if self._shard is not None and self._shard.is_behind(shard.node):
+                self._note_hit(fault, arrival, sent)
+                asyncio.get_running_loop().call_soon(self._shard.release_replication)
+            arrival.run()
+            return
+        self._note_hit(fault, arrival, sent)
+        if fault is Fault.LOST_REPLY and arrival.may_reply_later:
+            self._before(arrival, shard, self._lose_later_reply(session))
         elif fault is Fault.LOST_REQUEST or fault is Fault.LOST_REPLY:
             self._shard, faults = shard, NodeFaults(shard.node.server)
             (faults.close if fault is Fault.LOST_REQUEST else faults.cut)(times=1)
-            proceed(session, argv)
+            arrival.run()
         else:
-            self._before(shard, session, argv, self._change(fault, shard, sent, session))
+            self._before(arrival, shard, self._change(fault, shard, sent, session))
 
-    def _before(self, shard: Shard, session: Session, argv: Request, work: Coroutine[Any, Any, None]) -> None:
-        """Let this request and all others wait until `work` is done."""
-        self._shard, self._prepared = shard, argv
+    def _note_hit(self, fault: Fault, arrival: _Arrival, sent: Sent) -> None:
+        self.run.hit, self.run.line = sent, caller_of(arrival.session.address)
+        arrival.shard.note(f"gets request {sent.number}, with {fault.name.lower()}: {sent.text}")
+
+    def _before(self, arrival: _Arrival, shard: Shard, work: Coroutine[Any, Any, None]) -> None:
+        """Let this request and all others wait until `work` on `shard` is done."""
+        self._shard, self._prepared = shard, arrival.argv
         self._traffic.stop()
-        self._traffic.holds(session, argv)
+        self._traffic.holds(arrival.session, arrival.argv)
         self.loop = asyncio.get_running_loop()
         self._task = self.loop.create_task(self._then_resume(work))
 
@@ -234,15 +251,3 @@ class Injector:
         if self._shard is not None:
             self.run.story = short_story(list(self._shard.deployment.timeline.events))
         return self.run
-
-
-def _may_reply_later(session: Session, entry: Entry) -> bool:
-    """Whether the request may block, or run a script that goes on after the handler has returned."""
-    if session.transaction is not None:
-        return entry.command.name == "exec"
-    return bool(entry.command.flags & (BLOCKING | RUNS_COMMANDS))
-
-
-def _follows_ask(session: Session) -> bool:
-    """Whether the client is in the middle of what a half-way slot has asked of it."""
-    return session.is_asking or session.transaction is not None

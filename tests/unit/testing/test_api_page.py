@@ -17,7 +17,16 @@ PAGE = Path(__file__).parents[3] / "docs/reference/api.md"
 INTERNAL = {"behind"}
 INTERNAL_IN_THE_LOOP = {
     *("clear", "client_options", "cluster", "core", "directives", "forget", "open", "password", "prepare"),
-    *("move_key", "sentinel_client_options", "server", "start", "stop", "surroundings", "tls_options"),
+    *(
+        "leap",
+        "move_key",
+        "sentinel_client_options",
+        "server",
+        "start",
+        "stop",
+        "surroundings",
+        "tls_options",
+    ),
 }
 """`async with` gives the objects that do the work, which have these members besides."""
 
