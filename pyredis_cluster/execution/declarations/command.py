@@ -163,6 +163,7 @@ class Traits(TypedDict, total=False):
     """A sentence that is added to the history in COMMAND DOCS."""
     arity: int
     categories: Category
+    module_categories: tuple[bytes, ...]
     keys: KeySpec | Sequence[KeySpec]
     get_keys: GetKeys
     key_flags_of: KeyFlagsOf

@@ -1,0 +1,171 @@
+"""What all handlers share: reading arguments, finding documents, and changing the nodes of a path."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from typing import Any, Final, TypeVar
+
+from pyredis_cluster.config.events import NOTIFY_MODULE
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.modules.json.nodes import TYPE_NAMES
+from pyredis_cluster.modules.json.path_parser import parse_path
+from pyredis_cluster.modules.json.paths import Location, Path
+from pyredis_cluster.modules.json.syntax import MAX_DEPTH
+from pyredis_cluster.modules.json.text import depth_of, parse
+from pyredis_cluster.modules.json.value import Document
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.numbers import integer
+
+_T = TypeVar("_T")
+
+ROOT: Final = b"."
+
+NO_KEY = CommandError("ERR could not perform this operation on a key that doesn't exist")
+_WRONG_TYPE = CommandError("Existing key has wrong Redis type")
+_NOT_UTF8 = CommandError("Couldn't parse as UTF-8 string")
+_NOT_AN_INTEGER = CommandError("Couldn't parse as integer")
+_TOO_DEEP = CommandError(f"ERR recursion limit exceeded: a document has at most {MAX_DEPTH} levels")
+
+
+def missing(path: str, otherwise: str = "") -> CommandError:
+    """The error for a legacy path that selects nothing, or `otherwise` nothing of the right type."""
+    return CommandError(f"ERR Path '{path}' does not exist{otherwise and ' or '}{otherwise}")
+
+
+def wrong_node(expected: str, found: Node) -> CommandError:
+    """The error of some commands for a legacy path that selects a node of another type."""
+    kind = TYPE_NAMES[type(found)]
+    return CommandError(f"WRONGTYPE wrong type of path value - expected {expected} but found {kind}")
+
+
+def text_in(word: bytes) -> str:
+    """An argument that must be UTF-8."""
+    try:
+        return word.decode()
+    except UnicodeDecodeError:
+        raise _NOT_UTF8 from None
+
+
+def path_in(argv: list[bytes], position: int = 2) -> Path:
+    """The path at `position`, or the legacy root if the request is shorter."""
+    word = argv[position] if position < len(argv) else ROOT
+    try:
+        return parse_path(word)
+    except ValueError as error:
+        text_in(word)
+        raise CommandError(str(error)) from None
+
+
+def is_legacy(argv: list[bytes], position: int = 2) -> bool:
+    """Whether `path_in` returns a legacy path. For a missing key, commands reply without parsing it."""
+    return position >= len(argv) or argv[position][:2] not in (b"$", b"$.", b"$[")
+
+
+def node_in(word: bytes) -> Node:
+    """An argument that is stored. The real module ignores what follows the first value."""
+    try:
+        return parse(word, allows_rest=True)
+    except ValueError as error:
+        text_in(word)
+        raise CommandError(str(error)) from None
+
+
+def operand_in(word: bytes) -> Node:
+    """An argument that is exactly one value."""
+    try:
+        return parse(word)
+    except ValueError as error:
+        text_in(word)
+        raise CommandError(f"ERR {error}") from None
+
+
+def index_in(word: bytes) -> int:
+    """An argument that is an integer."""
+    return integer(word, _NOT_AN_INTEGER)
+
+
+def check_depth(locations: list[Location], node: Node) -> None:
+    """Refuse to put `node` where the document would get too deep to be loaded again."""
+    if any(locations) and max(map(len, locations)) + depth_of(node) > MAX_DEPTH:
+        raise _TOO_DEEP
+
+
+def _as_document(value: Value | None) -> Document | None:
+    if value is None or type(value) is Document:
+        return value
+    raise _WRONG_TYPE
+
+
+def for_reading(call: Call, key: bytes) -> Document | None:
+    """The document at `key`, if the key exists."""
+    return _as_document(call.db.read_any(key))
+
+
+def for_writing(call: Call, key: bytes) -> Document | None:
+    """The document at `key` for a command that may change it, if the key exists."""
+    return _as_document(call.db.write_any(key))
+
+
+def existing(call: Call, key: bytes) -> Document:
+    """Like `for_writing`, but the key must exist."""
+    document = for_writing(call, key)
+    if document is None:
+        raise NO_KEY
+    return document
+
+
+def report(call: Call, key: bytes, event: bytes) -> None:
+    """Record that a document has changed."""
+    call.db.changed(key, NOTIFY_MODULE, event)
+
+
+def update_each(
+    call: Call,
+    argv: list[bytes],
+    path: Path,
+    kinds: Container[type],
+    update: Callable[[Any], tuple[Node, _T]],
+) -> list[_T | None]:
+    """Update the selected nodes of these types, and publish the command's name as the event.
+
+    `update` returns the new node, which may be the old one after a change, and a result. Returns the results,
+    with None for each node of another type.
+    """
+    document = existing(call, argv[1])
+    results: list[_T | None] = []
+    is_changed = False
+    try:
+        for location, selected in path.matches(document.root):
+            result = None
+            if type(selected) in kinds:
+                node, result = update(_current(document, location, kinds))
+                document.put(location, node)
+                is_changed = True
+            results.append(result)
+    finally:
+        if is_changed:
+            report(call, argv[1], argv[0].lower())
+    return results
+
+
+def _current(document: Document, location: Location, kinds: Container[type]) -> Node:
+    """The node at a location that was found before other nodes were updated."""
+    try:
+        node: Node = document.at(location)
+    except LookupError:
+        raise CommandError("ERR Path does not exist") from None
+    if type(node) not in kinds:
+        raise CommandError("ERR Path does not exist")
+    return node
+
+
+def all_or_last(path: Path, results: list[_T | None], error: CommandError) -> list[_T | None] | _T:
+    """All results, or for a legacy path the last one. Raises `error` if it has none."""
+    if not path.is_legacy:
+        return results
+    for result in reversed(results):
+        if result is not None:
+            return result
+    raise error

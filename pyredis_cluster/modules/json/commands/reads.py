@@ -1,0 +1,219 @@
+"""The commands that return nodes, or facts about them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import READONLY
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json.commands.access import (
+    NO_KEY,
+    ROOT,
+    for_reading,
+    is_legacy,
+    missing,
+    path_in,
+    text_in,
+    wrong_node,
+)
+from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.commands.formats import expanded, flattened, format_in
+from pyredis_cluster.modules.json.nodes import TYPE_NAMES
+from pyredis_cluster.modules.json.paths import Path
+from pyredis_cluster.modules.json.text import Layout, compact, laid_out
+from pyredis_cluster.modules.json.value import Document, size_of
+from pyredis_cluster.protocol.errors import CommandError, wrong_arity
+from pyredis_cluster.protocol.reply import Reply
+
+_LAYOUT_OPTIONS: Final = (b"INDENT", b"NEWLINE", b"SPACE")
+_HELP: Final = ["MEMORY <key> [path] - reports memory usage", "HELP                - this message"]
+_UNKNOWN_SUBCOMMAND = CommandError("ERR unknown subcommand - try `JSON.DEBUG HELP`")
+
+
+@command("JSON.GET", READONLY, least=2)
+def json_get(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path ...]
+
+    The text of an array of all matches, or of the first match of a legacy path. For several paths, the text
+    of an object with these results. Null if the key is missing.
+    """
+    words, settings, reply_format = [], {}, b"STRING"
+    rest = iter(argv[2:])
+    for word in rest:
+        if (option := word.upper()) not in (*_LAYOUT_OPTIONS, b"FORMAT"):
+            words += [word] if option != b"NOESCAPE" else []
+        elif (argument := next(rest, None)) is None:
+            raise wrong_arity("json.get")
+        elif option == b"FORMAT":
+            reply_format = format_in(call, argument)
+        else:
+            settings[option.decode().lower()] = text_in(argument).encode()
+    if (document := for_reading(call, argv[1])) is None:
+        return None
+    paths = [path_in([word], 0) for word in words or [ROOT]]
+    if reply_format != b"STRING":
+        return [[expanded(node, reply_format) for node in path.select(document.root)] for path in paths]
+    result = _selected(document, paths[0]) if len(paths) == 1 else _by_path(document, paths)
+    return laid_out(result, Layout(**settings)) if settings else compact(result)
+
+
+def _selected(document: Document, path: Path, describe: Callable[[Node], Any] | None = None) -> Any:
+    """All matches, or the first one of a legacy path, which must have one."""
+    nodes: list[Any] = path.select(document.root)
+    if not path.is_legacy:
+        return [*map(describe, nodes)] if describe else nodes
+    if not nodes:
+        raise missing(path.text)
+    return describe(nodes[0]) if describe else nodes[0]
+
+
+def _by_path(document: Document, paths: list[Path]) -> Node:
+    results: dict[str, Any] = {path.given: path.select(document.root) for path in paths}
+    if not all(path.is_legacy for path in paths):
+        return results
+    if absent := [given for given, nodes in results.items() if not nodes]:
+        raise missing(absent[-1])
+    return {given: nodes[0] for given, nodes in results.items()}
+
+
+@command("JSON.MGET", READONLY, least=3)
+def json_mget(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.MGET key [key ...] path
+
+    For each key the reply of JSON.GET, or null in place of an error. Only the first key decides the slot.
+    """
+    text_in(argv[-1])
+    replies: list[Reply] = []
+    for key in argv[1:-1]:
+        try:
+            document = for_reading(call, key)
+            replies.append(None if document is None else compact(_selected(document, path_in(argv, -1))))
+        except CommandError:
+            replies.append(None)
+    return replies
+
+
+@command("JSON.RESP", READONLY, least=2)
+def json_resp(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.RESP key [path]
+
+    The matches as nested arrays that begin with `[` or `{`. Null if the key is missing.
+    """
+    document = for_reading(call, argv[1])
+    return None if document is None else _selected(document, path_in(argv), flattened)
+
+
+@command("JSON.TYPE", READONLY, least=2)
+def json_type(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.TYPE key [path]
+
+    The types of the matches. Null if the key or a legacy path is missing. RESP3 puts the reply in an array.
+    """
+    reply: Reply = None
+    if (document := for_reading(call, argv[1])) is not None:
+        try:
+            reply = _selected(document, path_in(argv), lambda node: TYPE_NAMES[type(node)])
+        except CommandError:
+            if not is_legacy(argv):
+                raise
+    return [reply] if call.resp == 3 else reply
+
+
+def _measured(
+    call: Call, argv: list[bytes], kind: type, measure: Callable[[Any], Reply], no_key: CommandError
+) -> Reply:
+    """For a JSONPath: the measure of each match, or null if it is of another kind."""
+    if (document := for_reading(call, argv[1])) is None:
+        raise no_key
+    return [measure(node) if type(node) is kind else None for node in path_in(argv).select(document.root)]
+
+
+@command("JSON.STRLEN", READONLY, least=2)
+def json_strlen(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.STRLEN key [path]
+
+    The lengths of strings in bytes. With a legacy path, null if the key is missing.
+    """
+    if not is_legacy(argv):
+        return _measured(call, argv, str, lambda node: len(node.encode()), NO_KEY)
+    if (document := for_reading(call, argv[1])) is None:
+        return None
+    if not isinstance(node := _selected(document, path_in(argv)), str):
+        raise wrong_node("string", node)
+    return len(node.encode())
+
+
+@command("JSON.ARRLEN", READONLY, least=2)
+def json_arrlen(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.ARRLEN key [path]
+
+    The lengths of arrays. With a legacy path, null if the key is missing.
+    """
+    if not is_legacy(argv):
+        return _measured(call, argv, list, len, NO_KEY)
+    if (document := for_reading(call, argv[1])) is None:
+        return None
+    nodes = (path := path_in(argv)).select(document.root)
+    if not nodes or not isinstance(nodes[0], list):
+        raise missing(path.given, "not an array" if nodes else "")
+    return len(nodes[0])
+
+
+def _first_of_legacy(call: Call, argv: list[bytes]) -> list[Node]:
+    """The first match in a list, which is empty if the key or the path is missing, or the path is invalid."""
+    document = for_reading(call, argv[1])
+    try:
+        return [] if document is None else path_in(argv).select(document.root)[:1]
+    except CommandError:
+        return []
+
+
+@command("JSON.OBJLEN", READONLY, least=2)
+def json_objlen(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.OBJLEN key [path]
+
+    The numbers of members of objects. With a legacy path, null if the key or the path is missing.
+    """
+    if not is_legacy(argv):
+        return _measured(call, argv, dict, len, missing(text_in(argv[2]), "not an object"))
+    for node in _first_of_legacy(call, argv):
+        if not isinstance(node, dict):
+            raise wrong_node("object", node)
+        return len(node)
+    return None
+
+
+@command("JSON.OBJKEYS", READONLY, least=2)
+def json_objkeys(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.OBJKEYS key [path]
+
+    The names of the members of objects. With a legacy path, null if the key or the path is missing.
+    """
+    if not is_legacy(argv):
+        return _measured(call, argv, dict, list, NO_KEY)
+    for node in _first_of_legacy(call, argv):
+        if not isinstance(node, dict):
+            raise missing(path_in(argv).text, "not an object")
+        return list(node)
+    return None
+
+
+@command("JSON.DEBUG", READONLY, least=2, keys=KeyRange(2))
+def json_debug(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.DEBUG <MEMORY key [path] | HELP>
+
+    The sizes of the matches in bytes. If the key is missing, an empty array, or 0 for a legacy path.
+    """
+    if argv[1].upper() == b"HELP":
+        return _HELP
+    if argv[1].upper() != b"MEMORY":
+        raise _UNKNOWN_SUBCOMMAND
+    if len(argv) < 3:
+        raise wrong_arity("json.debug")
+    if (document := for_reading(call, argv[2])) is None:
+        return 0 if is_legacy(argv, 3) else []
+    reply: Reply = _selected(document, path_in(argv, 3), size_of)
+    return reply

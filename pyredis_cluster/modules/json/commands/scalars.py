@@ -1,0 +1,88 @@
+"""The commands that change numbers, strings and booleans."""
+
+from __future__ import annotations
+
+import operator
+from typing import Any, Final
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
+from pyredis_cluster.modules.json.commands.access import (
+    all_or_last,
+    existing,
+    missing,
+    operand_in,
+    path_in,
+    update_each,
+)
+from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.nodes import NUMBERS
+from pyredis_cluster.modules.json.numbers import computed, power
+from pyredis_cluster.modules.json.text import compact
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.reply import Reply
+
+_OPERATIONS: Final = {
+    b"json.numincrby": operator.add,
+    b"json.nummultby": operator.mul,
+    b"json.numpowby": power,
+}
+_BAD_NUMBER = CommandError("bad input number")
+_NOT_FINITE = CommandError("ERR result is not a number")
+
+
+@command("JSON.NUMINCRBY", WRITE, least=4)
+@command("JSON.NUMMULTBY", WRITE, least=4)
+@command("JSON.NUMPOWBY", WRITE, least=4)
+def compute(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.NUMINCRBY key path number
+
+    The text of an array of the new numbers, or of the last one for a legacy path. In RESP3, always an array.
+    """
+
+    def update(number: float) -> tuple[float, float]:
+        operand: Any = operand_in(argv[3])
+        if type(operand) not in NUMBERS:
+            raise _BAD_NUMBER
+        if (result := computed(_OPERATIONS[argv[0].lower()], number, operand)) is None:
+            raise _NOT_FINITE
+        return result, result
+
+    existing(call, argv[1])
+    path = path_in(argv)
+    results: list[Any] = update_each(call, argv, path, NUMBERS, update)
+    if call.resp == 3:
+        return results
+    return compact(all_or_last(path, results, missing(path.text, "does not contains a number")))
+
+
+@command("JSON.STRAPPEND", WRITE | DENYOOM, least=3)
+def json_strappend(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.STRAPPEND key [path] string
+
+    The new lengths in bytes.
+    """
+
+    def update(string: str) -> tuple[str, int]:
+        if not isinstance(suffix := operand_in(argv[:4][-1]), str):
+            found = compact(suffix)
+            raise CommandError(b"WRONGTYPE wrong type of path value - expected string but found " + found)
+        return string + suffix, len((string + suffix).encode())
+
+    existing(call, argv[1])
+    path = path_in(argv[:-1])
+    return all_or_last(path, update_each(call, argv, path, [str], update), missing(path.text, "not a string"))
+
+
+@command("JSON.TOGGLE", WRITE | DENYOOM, least=3)
+def json_toggle(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.TOGGLE key path
+
+    The new values as 1 and 0, or for a legacy path the last one as text.
+    """
+    existing(call, argv[1])
+    path = path_in(argv)
+    results: list[Any] = update_each(call, argv, path, [bool], lambda value: (not value, not value))
+    return (
+        compact(all_or_last(path, results, missing(path.text, "not a bool"))) if path.is_legacy else results
+    )

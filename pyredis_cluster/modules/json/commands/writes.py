@@ -1,0 +1,201 @@
+"""The commands that set, merge and delete nodes of any type."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json.commands.access import (
+    check_depth,
+    existing,
+    for_writing,
+    node_in,
+    path_in,
+    report,
+)
+from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.nodes import NUMBERS, copied, merged, remove_member
+from pyredis_cluster.modules.json.paths import Location, Names, Path, follow
+from pyredis_cluster.modules.json.value import Document
+from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_arity
+from pyredis_cluster.protocol.reply import OK, Reply
+
+_NOT_AT_ROOT = CommandError("ERR new objects must be created at the root")
+_NOT_STATIC = CommandError("Err wrong static path")
+_NO_SUCH_INDEX = CommandError("ERR array index out of range")
+_WRONG_FORMAT = CommandError("ERR wrong format")
+
+
+@command("JSON.SET", WRITE | DENYOOM, least=4)
+def json_set(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.SET key path value [NX | XX]
+
+    OK, or null if the condition does not hold or the parent of a new member is missing.
+    """
+    key = argv[1]
+    condition = _condition_in(argv, b"NX", b"XX") if len(argv) > 4 else b""
+    document, node = for_writing(call, key), node_in(argv[3])
+    if document is None and condition == b"XX":
+        return None
+    path = path_in(argv)
+    if document is None:
+        _create(call, key, path, node)
+    elif path.steps:
+        if not _store(document, _targets(document, path, condition), node):
+            return None
+    elif condition == b"NX":
+        return None
+    else:
+        document.root = node
+    report(call, key, b"json.set")
+    return OK
+
+
+def _condition_in(argv: list[bytes], *conditions: bytes) -> bytes:
+    """Parse the options after the value. Returns the one of `conditions` that is among them, if any."""
+    condition, options = b"", map(bytes.upper, argv[4:])
+    for option in options:
+        if option in conditions and not condition:
+            condition = option
+        elif option != b"FORMAT":
+            raise SYNTAX_ERROR
+        elif (name := next(options, None)) is None:
+            raise wrong_arity(argv[0].lower().decode())
+        elif name not in (b"JSON", b"STRING"):
+            raise _WRONG_FORMAT
+    return condition
+
+
+def _create(call: Call, key: bytes, path: Path, node: Node) -> None:
+    if path.steps:
+        raise _NOT_AT_ROOT
+    call.db.add(key, Document(node))
+
+
+def _targets(document: Document, path: Path, condition: bytes = b"") -> list[Location]:
+    """The locations that a path sets: those that exist, or else that of a new member of an object."""
+    root = document.root
+    found = [location for location, _ in path.matches(root)]
+    if condition == b"XX" or (found and condition != b"NX"):
+        return found
+    if not path.is_single:
+        raise _NOT_STATIC
+    if found:
+        return []
+    *leading, last = path.steps
+    if not isinstance(last, Names):
+        raise _NO_SUCH_INDEX
+    return [(*location, *last.keys) for location, node in follow(leading, root, root) if type(node) is dict]
+
+
+def _store(
+    document: Document,
+    locations: list[Location],
+    node: Node,
+    merge: Callable[[Node, Node], Node] | None = None,
+) -> bool:
+    """Put a copy of `node` at each location, or `merge` it into an existing node. Returns whether any is set.
+
+    Inner nodes go first, so that each location is still valid at its turn.
+    """
+    check_depth(locations, node)
+    is_changed = False
+    for location in sorted(locations, key=len, reverse=True):
+        with suppress(LookupError):  # An earlier part of JSON.MSET has removed the place.
+            if merge and not document.lacks(location):
+                document.put(location, merge(document.at(location), node))
+            else:
+                document.put(location, copied(node))
+            is_changed = True
+    return is_changed
+
+
+@command("JSON.MSET", WRITE | DENYOOM, least=4, keys=KeyRange(1, last=-1, step=3))
+def json_mset(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.MSET key path value [key path value ...]
+
+    OK. All paths are looked up before the first is set, and after an error nothing has changed.
+    """
+    if len(argv) % 3 != 1:
+        raise wrong_arity("json.mset")
+    changes: list[tuple[bytes, list[Location], Node]] = []
+    for start in range(1, len(argv), 3):
+        key = argv[start]
+        document, path = for_writing(call, key), path_in(argv, start + 1)
+        if document is None and path.steps:
+            raise _NOT_AT_ROOT
+        locations = [()] if document is None else _targets(document, path)
+        node = node_in(argv[start + 2])
+        check_depth(locations, node)
+        changes.append((key, locations, node))
+    for key, locations, node in changes:
+        if (document := for_writing(call, key)) is None:
+            call.db.add(key, Document(node))
+        elif not _store(document, locations, node):
+            continue
+        report(call, key, b"json.mset")
+    return OK
+
+
+@command("JSON.MERGE", WRITE | DENYOOM, least=4)
+def json_merge(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.MERGE key path value
+
+    OK, or null if the parent of a new member is missing. A null in an object of `value` deletes a member.
+    """
+    key = argv[1]
+    _condition_in(argv)
+    document, node, path = for_writing(call, key), node_in(argv[3]), path_in(argv)
+    if document is None:
+        _create(call, key, path, node)
+    elif not _store(document, _targets(document, path), node, merged):
+        return None
+    report(call, key, b"json.merge")
+    return OK
+
+
+@command("JSON.DEL", WRITE, least=2)
+@command("JSON.FORGET", WRITE, least=2)
+def json_del(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.DEL key [path]
+
+    The number of deleted nodes, without those inside another deleted node. Deleting the root deletes the key.
+    """
+    key = argv[1]
+    if (document := for_writing(call, key)) is None:
+        return 0
+    found = dict.fromkeys(location for location, _ in path_in(argv).matches(document.root))
+    outermost = [each for each in found if not any(each[:length] in found for length in range(len(each)))]
+    # Later elements of an array go first, so that the indexes of the others stay valid.
+    for location in sorted(outermost, key=lambda each: [-at if type(at) is int else at for at in each]):
+        if not location:
+            call.db.discard(key)
+        elif isinstance(last := location[-1], str):
+            remove_member(document.at(location[:-1]), last)
+        else:
+            del document.at(location[:-1])[last]
+    if outermost:
+        report(call, key, b"json.del")
+    return len(outermost)
+
+
+@command("JSON.CLEAR", WRITE, least=2)
+def json_clear(call: Call, argv: list[bytes]) -> Reply:
+    """JSON.CLEAR key [path]
+
+    Empties arrays and objects, and sets numbers to 0. Replies with the number of nodes that have changed.
+    """
+    document, count = existing(call, argv[1]), 0
+    matches = path_in(argv).matches(document.root)
+    for location in [at for at, node in matches if node and type(node) in (dict, list, *NUMBERS)]:
+        with suppress(LookupError):  # An ancestor was cleared before.
+            node = document.at(location)
+            document.put(location, 0 if type(node) in NUMBERS else type(node)())
+            count += 1
+    if count:
+        report(call, argv[1], b"json.clear")
+    return count
