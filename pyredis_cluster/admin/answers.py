@@ -75,7 +75,7 @@ class Answers:
         return addresses
 
 
-def ask(link: Link) -> Answers:
+def ask(link: Link, *, with_directives: bool = True) -> Answers:
     """Query the state of a node, a server or a sentinel. Raises UnreachableError, ReplyError, AdminError."""
     info, nodes_reply, cluster_info = link.call_all([("INFO",), ("CLUSTER", "NODES"), ("CLUSTER", "INFO")])
     if isinstance(info, ReplyError):
@@ -88,7 +88,7 @@ def ask(link: Link) -> Answers:
     nodes = parse_nodes(text_of(nodes_reply))
     itself = next((node for node in nodes if node.is_myself), None)
     # Before Redis 7, CONFIG GET takes only one name.
-    pairs = link.call_all([("CONFIG", "GET", name) for name in RULES])
+    pairs = link.call_all([("CONFIG", "GET", name) for name in RULES]) if with_directives else []
     return Answers(
         text,
         "" if isinstance(cluster_info, ReplyError) else text_of(cluster_info),

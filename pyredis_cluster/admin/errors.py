@@ -6,6 +6,11 @@ from __future__ import annotations
 class AdminError(Exception):
     """A command failed. The text of this error is printed for the user."""
 
+    @property
+    def cause(self) -> str:
+        """The end of the text, such as `Connection refused`, without the address of the node."""
+        return str(self).rpartition("\n")[2].rpartition(": ")[2].strip()
+
 
 class UsageError(AdminError):
     """Arguments or answers are wrong or missing. The text of this error is printed on standard error."""

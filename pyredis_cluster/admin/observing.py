@@ -31,6 +31,8 @@ class Observer:
         self._first = first
         self._known: list[Address] = []
         self._links: dict[Address, Link] = {}
+        self._without_config: set[Address] = set()
+        """Nodes that have refused CONFIG GET. Asking again would only fill their ACL LOG."""
         self._letters: dict[str, int] = {}
 
     def look(self) -> Status:
@@ -86,7 +88,7 @@ class Observer:
         try:
             member.answers = self.ask(address)
         except AdminError as error:
-            member.failure = str(error).rpartition(": ")[2].strip()
+            member.failure = error.cause
 
     def ask(self, address: Address) -> Answers:
         """Query one node. Threads may ask different nodes at once.
@@ -97,10 +99,13 @@ class Observer:
         if link is None:
             link = self._links[address] = self._dial(address)
         try:
-            return ask(link)
+            answers = ask(link, with_directives=address not in self._without_config)
         except UnreachableError:
             self._links.pop(address).close()
             raise
+        if answers.nodes and not answers.directives:
+            self._without_config.add(address)
+        return answers
 
     def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Node]]:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.

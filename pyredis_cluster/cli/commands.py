@@ -49,6 +49,7 @@ class _KeepsWords(click.Command):
 )
 @node_options(default_port=str(FIRST_PORT))
 @click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when all are ready.")
+@click.option("--web", is_flag=True, help="Serve a live page with a picture and controls. This allows FAULT.")
 @click.option(
     "--detach", is_flag=True, help="Return when all are ready, and leave them running until `down`."
 )
@@ -82,12 +83,12 @@ def up(
         check_options(context)
         summary = json.dumps([options, context.args], sort_keys=True)
         return detaching.detach(["up", "--in-background", *words], summary, name, as_json=is_json)
-    from pyredis_cluster.cli.up.run import bring_up, bring_up_detached
+    from pyredis_cluster.cli.up.run import bring_up_detached, bring_up_here
 
     with wanted_nodes(context) as wanted:
         if in_background:
             return bring_up_detached(wanted, name)
-        return bring_up(wanted.options, as_json=is_json, processes=wanted.processes, given=wanted.given)
+        return bring_up_here(wanted, as_json=is_json)
 
 
 @program.command()
@@ -150,13 +151,14 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
 @program.command()
 @click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]")
 @click.option("--watch", is_flag=True, help="Update the output until q or Ctrl-C.")
+@click.option("--web", is_flag=True, help="Serve a live page of the cluster, read-only, until Ctrl-C.")
 @click.option(
     "--interval",
     type=click.FloatRange(0.1, 3600),
     default=1.0,
     show_default=True,
     metavar="SECONDS",
-    help="Time between updates with --watch.",
+    help="Time between updates with --watch or --web.",
 )
 @click.option("--json", "is_json", is_flag=True, help="Print JSON, one line for each update.")
 @password_option
@@ -166,6 +168,7 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
 def status(
     address: tuple[str, ...],
     watch: bool,
+    web: bool,
     interval: float,
     is_json: bool,
     password: str | None,
@@ -181,15 +184,19 @@ def status(
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials
     from pyredis_cluster.cli.finding import find_node
-    from pyredis_cluster.cli.status import show
+    from pyredis_cluster.cli.status import show, show_page
     from pyredis_cluster.cli.status import watch as watch_status
 
+    if watch and web:
+        raise click.UsageError("--watch cannot be used with --web.")
     try:
         asked, credentials = find_node(
             address, Credentials(user, ask_password() if askpass else password, tls)
         )
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
+    if web:
+        return show_page(asked, credentials, interval_s=interval, is_json=is_json)
     if watch:
         return watch_status(asked, credentials, interval_s=interval, is_json=is_json)
     return show(asked, credentials, is_json=is_json)

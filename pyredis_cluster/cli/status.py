@@ -1,4 +1,4 @@
-"""`pyredis-cluster status`: shows the state of a cluster, once or continuously."""
+"""`pyredis-cluster status`: shows the state of a cluster, once, continuously, or as a live page."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import click
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import AdminError, NotRedisError, ReplyError
-from pyredis_cluster.admin.link import Credentials, Link, NodeLink
+from pyredis_cluster.admin.link import Credentials, Link, NodeLink, resolve
 from pyredis_cluster.admin.observing import Observer
 from pyredis_cluster.admin.status import Status
 from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_story, plain
@@ -56,10 +56,7 @@ def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
         try:
             status = observer.look()
         except AdminError as error:
-            if is_json:
-                click.echo(json.dumps({"ok": False, "error": str(error)}))
-            click.echo(printable(_explained(error)), err=True)
-            return 1
+            return _fail(error, is_json=is_json)
     if is_json:
         click.echo(json.dumps(as_json(status)))
     else:
@@ -78,6 +75,53 @@ def watch(address: Address, credentials: Credentials, *, interval_s: float, is_j
         else:
             _watch_screen(observer, interval_s)
     return 0
+
+
+def show_page(address: Address, credentials: Credentials, *, interval_s: float, is_json: bool) -> int:
+    """Serve a read-only live page of the cluster until Ctrl-C. Returns the exit code."""
+    # Imported here, because nothing else needs an event loop and a web server.
+    import asyncio
+
+    from pyredis_cluster.cli.web.page import live_page
+    from pyredis_cluster.cli.web.site import Site
+
+    with contextlib.closing(_observer(address, credentials)) as observer:
+        try:
+            seed = _announced(observer, address)
+        except AdminError as error:
+            return _fail(error, is_json=is_json)
+    note = f"Read-only: the nodes are polled every {interval_s:g} s, so their messages are not shown."
+    site = Site(lambda _: credentials, [seed], is_read_only=True, note=note, poll_s=interval_s)
+
+    async def serve() -> None:
+        async with live_page(site) as web:
+            click.echo(json.dumps({"web": web}) if is_json else f"The page is at {web}\nCtrl-C ends it.")
+            await asyncio.Future()
+
+    with contextlib.suppress(KeyboardInterrupt):
+        asyncio.run(serve())
+    return 0
+
+
+def _announced(observer: Observer, address: Address) -> Address:
+    """The address by which other nodes know this one, if that works from here. Raises AdminError."""
+    answers = observer.ask(address)
+    if answers.itself is not None and answers.itself.address.host:
+        candidate = answers.itself.address
+    else:
+        candidate = address._replace(host=resolve(address.host))
+    try:
+        is_same = observer.ask(candidate).text("run_id") == answers.text("run_id")
+    except AdminError:
+        return address
+    return candidate if is_same else address
+
+
+def _fail(error: AdminError, *, is_json: bool) -> int:
+    if is_json:
+        click.echo(json.dumps({"ok": False, "error": str(error)}))
+    click.echo(printable(_explained(error)), err=True)
+    return 1
 
 
 def _observer(address: Address, credentials: Credentials) -> Observer:

@@ -41,10 +41,9 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
     else:
         for node in outlook.survey.running:
             if node.role == "primary" and node.node_id != primary.node_id:
-                text = (
-                    f"{node.address} acts as a primary, but the sentinels have chosen {name}. Its writes will"
-                    " be lost when they make it a replica."
-                )
+                text = f"{node.address} acts as a primary, and so does {name}."
+                if outlook.voters:
+                    text += f" The sentinels have chosen {name}, so the other's writes will be lost."
                 yield Reason("two-views", "bad", text)
 
 

@@ -32,6 +32,10 @@ class Outlook:
         self.viewer = viewer
         self.name = survey.name
         self.known = list(viewer.beliefs.values())
+        if not viewer.is_cluster and viewer.role != "sentinel":
+            # A server does not know all of its group, so the others speak for themselves.
+            rest = [node for node in survey.nodes if node.address not in viewer.beliefs]
+            self.known += [node.itself or Belief(node.address, node.address, "replica") for node in rest]
         self.voters = [each for each in self.known if each.slots or each.role == "sentinel"]
         self.voters.sort(key=lambda each: (each.slots & -each.slots, each.address))
         self.needed = len(self.voters) // 2 + 1

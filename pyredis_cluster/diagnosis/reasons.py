@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Collection, Iterator
 
 from pyredis_cluster.diagnosis.cluster_reasons import cluster_reasons, cluster_well
 from pyredis_cluster.diagnosis.group_reasons import group_reasons, group_well
@@ -11,19 +12,28 @@ from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 from pyredis_cluster.diagnosis.wording import agreeing, listed
 
+_NAME = re.compile(r"\S+:\d+")
+
 
 def reasons(survey: Survey) -> list[Reason]:
     """The reasons for the state, the most important first. If all is well, a single one says so."""
     if survey.viewer is None:
         return [Reason("no-answer", "bad", "No node answers.")]
     outlook = Outlook(survey, survey.viewer)
-    found = [*(cluster_reasons if survey.is_cluster else group_reasons)(outlook), *_of_any_node(outlook)]
+    found = list(cluster_reasons(outlook) if survey.is_cluster else group_reasons(outlook))
+    found += _of_any_node(outlook, told=set(_NAME.findall(" ".join([reason.text for reason in found]))))
     found.sort(key=lambda reason: reason.level != "bad")
+    if found and found[0].code == "node-missing":
+        well = "All slots are served" if survey.is_cluster else "The primary serves clients"
+        found[0] = found[0]._replace(text=f"{well}, but {found[0].text}")
     return found or [(cluster_well if survey.is_cluster else group_well)(outlook)]
 
 
-def _of_any_node(outlook: Outlook) -> Iterator[Reason]:
-    """Reasons that keep no slot from being served: replicas that lag, and other nodes that are missing."""
+def _of_any_node(outlook: Outlook, told: Collection[str]) -> Iterator[Reason]:
+    """Reasons that keep no slot from being served: replicas that lag, and other nodes that are missing.
+
+    `told` has the names of the nodes that other reasons mention already.
+    """
     beliefs = outlook.viewer.beliefs
     for replica, lag in outlook.lagging():
         primary = beliefs[replica.primary_id]
@@ -38,8 +48,14 @@ def _of_any_node(outlook: Outlook) -> Iterator[Reason]:
             yield Reason("joining", "warn", f"{each.address} is joining: its handshake is not complete.")
         elif not outlook.is_missing(each):
             unasked += [node] if node is not None and not node.is_up else []
-        elif not each.slots and (outlook.survey.is_cluster or each.role != "primary"):
+        elif (
+            outlook.name(each) not in told
+            and not each.slots
+            and (outlook.survey.is_cluster or each.role != "primary")
+        ):
             absent.setdefault(outlook.absence(each), []).append(outlook.name(each))
+    if not outlook.has_majority:
+        absent.pop("is cut off", None)  # It is rather the viewer that is cut off.
     for absence, names in absent.items():
         plural = absence.replace("is ", "are ").replace("does ", "do ")
         text = f"{listed(sorted(names))} {agreeing(len(names), absence, plural)}."

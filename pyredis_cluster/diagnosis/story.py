@@ -10,7 +10,7 @@ from typing import Final
 
 from pyredis_cluster.diagnosis.changes import Changes, Happening
 from pyredis_cluster.diagnosis.moves import Moves
-from pyredis_cluster.diagnosis.sentences import Tone, predicate_of, sentence
+from pyredis_cluster.diagnosis.sentences import Predicate, Tone, predicate_of, sentence
 from pyredis_cluster.diagnosis.survey import Survey
 
 ENTRIES_KEPT: Final = 200
@@ -28,8 +28,13 @@ class Entry:
     text: str
     tone: Tone = ""
     commands: tuple[str, ...] = ()
-    predicate: str = ""
+    predicate: Predicate | None = None
     names: list[str] = field(default_factory=list)
+
+    def say(self, names: list[str], predicate: Predicate) -> Entry:
+        """Make this the sentence for these nodes."""
+        self.names, self.predicate, self.text = names, predicate, sentence(names, predicate)
+        return self
 
 
 class Story:
@@ -49,20 +54,22 @@ class Story:
     def note(self, happening: Happening, now_s: float) -> Entry | None:
         """Add an event of a node. Returns the new or extended entry; None if the event gets no sentence."""
         name, what = happening
-        said = predicate_of(what)
-        if said is None:
+        predicate = predicate_of(what)
+        if predicate is None:
             return None
-        predicate, tone = said
+        own: list[Entry] = []
         for entry in islice(reversed(self.entries), _JOINED_AMONG):
-            is_recent = now_s - entry.time_s < _JOINED_WITHIN_S
-            if entry.predicate == predicate and is_recent and name not in entry.names:
+            if entry.predicate is None or now_s - entry.time_s > _JOINED_WITHIN_S:
                 break
-        else:
-            entry = self.add(now_s, "", tone)
-            entry.predicate = predicate
-        entry.names.append(name)
-        entry.text = sentence(entry.names, predicate)
-        return entry
+            if entry.predicate == predicate and name not in entry.names:
+                return entry.say([*entry.names, name], predicate)
+            if name in entry.names and (entry.predicate.start != predicate.start or not predicate.others):
+                break  # The events of each node stay in their order.
+            own += [entry] if entry.names == [name] else []
+        # A node that is cut off suspects all others, which would fill the story.
+        if len(own) > 1 and (said := own[0].predicate) is not None:
+            return own[0].say([name], said._replace(others=tuple({*said.others, *predicate.others})))
+        return self.add(now_s, "", predicate.tone).say([name], predicate)
 
     def follow(self, survey: Survey, now_s: float, reporting: Collection[str] = ()) -> list[Entry]:
         """Add what has changed since the last survey. Returns the new and the extended entries.

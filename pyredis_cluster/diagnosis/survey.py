@@ -152,7 +152,8 @@ class Survey:
         def rank(node: Facts) -> tuple[object, ...]:
             heard = [each for each in node.beliefs.values() if not node.misses(each)]
             voters = sum([bool(each.slots) or each.role == "sentinel" for each in heard])
-            return node.node_id not in failed, voters, node.is_ok, shared[node.owners], len(heard), node.epoch
+            is_serving = node.is_ok if node.is_cluster else node.role == "primary"
+            return node.node_id not in failed, voters, is_serving, shared[node.owners], len(heard), node.epoch
 
         return max([node for node in self.running if node.beliefs], key=rank, default=None)
 

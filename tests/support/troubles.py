@@ -6,6 +6,7 @@ primaries, and 3 to 5 their replicas.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
@@ -37,7 +38,7 @@ def scenario(function: Scenario) -> Scenario:
 
 async def expect(stage: Stage, code: str, text: str) -> None:
     """Wait for this reason. In `text`, `{0}` is the address of node 0."""
-    wanted = (code, text.format(*map(stage.name, range(6))))
+    wanted = (code, re.sub(r"\{(\d)\}", lambda match: stage.name(int(match[1])), text))
     for _ in range(300):
         reason = stage.reason()
         if (reason.code, reason.text) == wanted:
@@ -66,7 +67,7 @@ async def two_of_three_primaries_are_dead(stage: Stage) -> None:
         stage, "no-majority", "No failover: 1 of 3 primaries can vote, and 2 are needed."
     )
     assert await stage.call(3, "CLUSTER", "FAILOVER", "TAKEOVER") == "OK"  # the remedy
-    await expect(stage, "node-missing", "{0} and {1} are down.")
+    await expect(stage, "node-missing", "All slots are served, but {0} and {1} are down.")
 
 
 @scenario
@@ -104,7 +105,7 @@ async def the_replica_may_not_take_over(stage: Stage) -> None:
     text = "No failover: {0} is down, and its replica {3} has cluster-replica-no-failover set."
     await expect_no_failover(stage, "failover-off", text)
     assert await stage.call(3, "CLUSTER", "FAILOVER", "FORCE") == "OK"  # the remedy
-    await expect(stage, "node-missing", "{0} is down.")
+    await expect(stage, "node-missing", "All slots are served, but {0} is down.")
 
 
 @scenario
@@ -153,7 +154,7 @@ async def the_election_is_about_to_begin(stage: Stage) -> None:
     await expect(
         stage, "election", "{0} has failed. {3} stands for election, and the winner needs 2 of 3 votes."
     )
-    await expect(stage, "node-missing", "{0} is down.")
+    await expect(stage, "node-missing", "All slots are served, but {0} is down.")
 
 
 @scenario

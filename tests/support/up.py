@@ -6,6 +6,7 @@ import contextlib
 import json
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from tests.support.program import LIMIT_S, Running, started, wait_until
 from tests.support.servers import our_program
@@ -20,4 +21,14 @@ def up_with_faults(directory: Path, *options: str) -> Iterator[tuple[Running, li
         assert process.process.poll() is None, process.text()
         told = json.loads(process.text().partition("\n")[0])
         yield process, [node["port"] for node in told["nodes"] + told.get("sentinels", [])]
+        assert "Traceback" not in process.text(), process.text()
+
+
+@contextlib.contextmanager
+def with_page(directory: Path, *words: str) -> Iterator[tuple[Running, dict[str, Any]]]:
+    """Run a subcommand with `--web --json`. Yields the process and its line of JSON."""
+    with started(our_program(), *words, "--web", "--json", directory=directory) as process:
+        wait_until(lambda: "}\n" in process.text() or process.process.poll() is not None, 4 * LIMIT_S)
+        assert process.process.poll() is None, process.text()
+        yield process, json.loads(process.text().partition("\n")[0])
         assert "Traceback" not in process.text(), process.text()

@@ -64,8 +64,11 @@ COMMAND_ROOMS = (
 CLI_ROOMS = (
     ("health", "main"),
     ("commands",),
-    ("client", "finding", "run"),
-    ("cluster_subcommands", "status", "up"),
+    ("finding", "run"),
+    ("status", "up"),
+    ("web",),
+    ("client",),
+    ("cluster_subcommands",),
     ("cluster_runner", "redis_server"),
     ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
     ("chores", "exit_codes", "keys", "printable", "signals", "taken_ports", "texts"),
@@ -84,8 +87,20 @@ CLIENT_ROOMS = (
 )
 """The modules of `cli/client/`, in the same way."""
 
+WEB_ROOMS = (
+    ("page",),
+    ("server", "visit"),
+    ("show",),
+    ("actions",),
+    ("stepping",),
+    ("console", "plans", "source", "traffic"),
+    ("client", "frame", "pace", "site", "taps"),
+)
+"""The modules of `cli/web/`, in the same way."""
+
 UP_ROOMS = (
     ("arguments", "run"),
+    ("with_page",),
     ("detaching", "hosting"),
     ("processes",),
     ("launch",),
@@ -222,6 +237,7 @@ def test_imports_point_downward_even_those_for_types(imports: list[Import]) -> N
         ("cli", CLI_ROOMS),
         ("cli/client", CLIENT_ROOMS),
         ("cli/up", UP_ROOMS),
+        ("cli/web", WEB_ROOMS),
     ],
 )
 def test_rooms_import_downward(

@@ -127,6 +127,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
     """
     values = context.params
     given = _given(context)
+    has_page = values.get("web", False)
     shape = _shape(values, given)
     directives = _directives(context)
     with contextlib.ExitStack() as held:
@@ -142,9 +143,9 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             directives,
             *_announced(values["announce"]),
             values["tls"],
-            allows_faults=for_tests,
+            allows_faults=for_tests or has_page,
         )
-        yield Wanted(options, values["processes"], given & {"bind", "config_file", "announce"})
+        yield Wanted(options, values["processes"], given & {"bind", "config_file", "announce"}, has_page)
 
 
 def check_options(context: click.Context) -> None:

@@ -106,6 +106,11 @@ class LocalFleet:
         return LocalControl(lambda: self._nodes, self.reset, self.timeline, self._server_group.work)
 
     @property
+    def nodes(self) -> Sequence[LocalNode]:
+        """All nodes, also those that are down."""
+        return self._nodes
+
+    @property
     def servers(self) -> Sequence[UpServer]:
         """The server of each node, also of those that are down. A node gets a new one at each start."""
         return self._servers
@@ -159,13 +164,13 @@ class LocalFleet:
             return node, await replace_standalone(node, schedule)
         if self._options.directory is not None:
             raise _FIXED_PORTS
-        result = await replace_in_cluster(node, self._nodes, self._add_node, schedule)
+        result = await replace_in_cluster(node, self._nodes, self.add_node, schedule)
         self._nodes.remove(node)
         self._servers.remove(node.server)
         self._cluster.servers.remove(node.server)
         return result
 
-    async def _add_node(self) -> LocalNode:
+    async def add_node(self) -> LocalNode:
         """Start a cluster node on the next free port, and introduce it to the others."""
         from pyredis_cluster.testing.membership import introduce
         from pyredis_cluster.testing.ports import PortReservation

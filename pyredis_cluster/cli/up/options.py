@@ -128,12 +128,13 @@ class Wanted:
     """The nodes that a command line asks for. With `processes`, each gets a process of its own.
 
     `given` names the fields of `options` that the command line has set. The others are taken from the last
-    start with the same directory.
+    start with the same directory. `has_page` asks for the live page.
     """
 
     options: UpOptions
     processes: bool = False
     given: Collection[str] = ()
+    has_page: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -93,10 +93,11 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     )
 
 
-def json_line(options: UpOptions, reports: Sequence[NodeReport]) -> str:
+def json_line(options: UpOptions, reports: Sequence[NodeReport], web: str = "") -> str:
     """The line that `up --json` prints when all nodes are ready.
 
-    `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels.
+    `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels. `web`
+    is the address of the live page, if there is one.
     """
     host = options.host
     nodes = []
@@ -127,6 +128,8 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport]) -> str:
         result["tls"] = {"ca": files.ca, "cert": files.client, "key": files.client_key}
     if watching:
         result |= {"master_name": MASTER_NAME, "sentinels": watching}
+    if web:
+        result["web"] = web
     return json.dumps(result | {"directory": options.directory})
 
 
@@ -151,15 +154,21 @@ def _login(reports: Iterable[NodeReport]) -> Login:
 
 
 def table(
-    options: UpOptions, reports: Sequence[NodeReport], notes: Sequence[str] = (), *, end: str = "Ctrl-C"
+    options: UpOptions,
+    reports: Sequence[NodeReport],
+    notes: Sequence[str] = (),
+    *,
+    end: str = "Ctrl-C",
+    web: str = "",
 ) -> str:
     """The text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
 
-    `end` says what ends the nodes.
+    `end` says what ends the nodes. `web` is the address of the live page, if there is one.
     """
     shows_pids = len({report.pid for report in reports}) > 1
     parts = [_headline(options), "", *_table(options, reports, shows_pids=shows_pids), ""]
     parts += _connecting(options, reports, _login(reports))
+    parts += ["", f"  {'page':<12}{web}"] if web else []
     parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 

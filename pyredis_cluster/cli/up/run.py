@@ -25,22 +25,39 @@ def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Colle
     `given` names the fields of `options` that the command line has set. The others are taken from the last
     start with the same directory.
     """
-    return with_nodes(Wanted(options, processes, given), lambda nodes: _run(nodes, as_json=as_json))
+    return bring_up_here(Wanted(options, processes, given), as_json=as_json)
 
 
-async def _run(nodes: Nodes, *, as_json: bool) -> int:
+def bring_up_here(wanted: Wanted, *, as_json: bool) -> int:
+    """Run the nodes in the foreground until a signal ends them. Returns the exit code."""
+    return with_nodes(wanted, lambda nodes: _run(nodes, wanted, as_json=as_json))
+
+
+async def _run(nodes: Nodes, wanted: Wanted, *, as_json: bool) -> int:
     """Start the nodes, print how to reach them, and wait for their end. Returns the exit code."""
     fleet, options = nodes.fleet, nodes.options
     _handle_signals(nodes)
     await nodes.start()
-    if not fleet.is_stopped:
-        reports = fleet.reports()
-        text = json_line(options, reports) if as_json else table(options, reports, nodes.notes)
-        # The program that reads the output may have ended. The nodes keep running.
-        with contextlib.suppress(BrokenPipeError):
-            print(text, flush=True)
-        fleet.timeline.listeners.append(_tell)
-    return await fleet.wait_until_stopped()
+    async with _page(nodes, wanted) as web:
+        if not fleet.is_stopped:
+            reports = fleet.reports()
+            text = (
+                json_line(options, reports, web) if as_json else table(options, reports, nodes.notes, web=web)
+            )
+            # The program that reads the output may have ended. The nodes keep running.
+            with contextlib.suppress(BrokenPipeError):
+                print(text, flush=True)
+            fleet.timeline.listeners.append(_tell)
+        return await fleet.wait_until_stopped()
+
+
+def _page(nodes: Nodes, wanted: Wanted) -> contextlib.AbstractAsyncContextManager[str]:
+    """A context that serves the live page and yields its address; without --web, the address is empty."""
+    if not wanted.has_page or nodes.fleet.is_stopped:
+        return contextlib.nullcontext("")
+    from pyredis_cluster.cli.up.with_page import page_of
+
+    return page_of(nodes)
 
 
 def bring_up_detached(wanted: Wanted, name: str) -> int:
@@ -54,14 +71,17 @@ def bring_up_detached(wanted: Wanted, name: str) -> int:
         fleet, options = nodes.fleet, nodes.options
         watch = asyncio.ensure_future(_obey_down(home, fleet, _handle_signals(nodes)))
         await nodes.start()
-        if not fleet.is_stopped:
-            reports = fleet.reports()
-            notes = [*nodes.notes, f"The events of the nodes are in {home.log}."]
-            text = table(options, reports, notes, end=f"`{down_command(name)}`")
-            home.publish(Detached(name, os.getcwd(), os.getpid(), text, json_line(options, reports)))
-            fleet.timeline.listeners.append(_tell)
         try:
-            return await fleet.wait_until_stopped()
+            async with _page(nodes, wanted) as web:
+                if not fleet.is_stopped:
+                    reports = fleet.reports()
+                    notes = [*nodes.notes, f"The events of the nodes are in {home.log}."]
+                    text = table(options, reports, notes, end=f"`{down_command(name)}`", web=web)
+                    home.publish(
+                        Detached(name, os.getcwd(), os.getpid(), text, json_line(options, reports, web))
+                    )
+                    fleet.timeline.listeners.append(_tell)
+                return await fleet.wait_until_stopped()
         finally:
             watch.cancel()
 

@@ -14,6 +14,7 @@ from pyredis_cluster.socket_errors import reason_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
+    from pyredis_cluster.cluster.messages import Header
     from pyredis_cluster.cluster.ready import Connect
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
@@ -49,6 +50,8 @@ class Bus:
         self.is_closed = False
         self.ignored_type = -1
         """Messages of this type are ignored (DEBUG DROP-CLUSTER-PACKET-FILTER)."""
+        self.tap: Callable[[Header], None] | None = None
+        """Is told of each received message, while a live page shows them."""
         self._serves = False
         self._is_server_frozen = False
         self._config = config
@@ -277,6 +280,8 @@ class BusLink(asyncio.Protocol):
                     if bus.core.state.settings.closes_link_on_drop:
                         self.abort()
                 else:
+                    if bus.tap is not None:
+                        bus.tap(message.header)
                     bus.core.receive(self.link_id, message, self.framer.message_bytes)
         except BusProtocolError as error:
             bus.log.warning(f"Dropped a link of the Cluster bus, {self.peer[0]}:{self.peer[1]}: {error}")

@@ -49,6 +49,8 @@ class SentinelDriver(Sentinel):
         self._state = server.state
         self._log = log
         self._timer: Timer | None = None
+        self.tap: Callable[[int, tuple[bytes, ...]], None] | None = None
+        """Is told the link and the words of each request that is sent, while a live page shows them."""
         self._is_saved = True
         self._has_exited = False
         self._settings = settings_of(config)
@@ -128,6 +130,8 @@ class SentinelDriver(Sentinel):
                 if publish:
                     self._state.pubsub.publish(type, payload)
             case Send(link_id, argv):
+                if self.tap is not None:
+                    self.tap(link_id, argv)
                 self._links.send(link_id, argv)
             case Connect():
                 self._links.connect(step)

@@ -230,6 +230,15 @@ def test_nodes_that_go_away_are_seen_from_others() -> None:
         observer.look()
 
 
+def test_a_node_that_refuses_config_is_asked_only_once() -> None:
+    refused = ReplyError("127.0.0.1:7000", "NOPERM no permissions to run the 'config|get' command")
+    nodes = Nodes(at_7000={**node_replies(("myself,master", "slave")), "CONFIG": refused})
+    observer = Observer(nodes.dial, address(7000))
+    assert observer.look().is_ok
+    observer.look()
+    assert nodes.sent.count("7000 CONFIG GET cluster-node-timeout") == 1
+
+
 def test_a_server_that_is_no_cluster_node_is_shown_with_its_replicas() -> None:
     disabled = ReplyError("127.0.0.1:7000", "ERR This instance has cluster support disabled")
     group = INFO + b"connected_slaves:1\r\nslave0:ip=127.0.0.1,port=7001,state=online,offset=5,lag=0\r\n"

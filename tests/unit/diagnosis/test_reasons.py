@@ -108,6 +108,20 @@ async def test_a_sentinel_group_in_trouble(killed: tuple[int, ...], code: str, t
 
 
 @virtual_time
+async def test_servers_without_sentinels() -> None:
+    async with SentinelGroup(replicas=2) as group:
+        stage = InProcess(group)
+        for number in (3, 4, 5):
+            stage.kill(number)
+        stage.nodes = stage.nodes[:3]
+        await expect(stage, "ok", "{0} is the primary, with 2 replicas in sync.")
+        await stage.call(2, "REPLICAOF", "NO", "ONE")
+        await expect(stage, "two-views", "{2} acts as a primary, and so does {0}.")
+        stage.kill(2)
+        await expect(stage, "node-missing", "The primary serves clients, but {2} is down.")
+
+
+@virtual_time
 async def test_polling_tells_a_failover_and_a_resharding() -> None:
     async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
         story, told = Story(), list[str]()
@@ -123,12 +137,12 @@ async def test_polling_tells_a_failover_and_a_resharding() -> None:
         assert told == []
         a.kill()
         await watch(5)
-        assert f"{b.address}, {c.address}, {d.address} and 2 more mark {a.address} as failed." in told
+        assert f"5 nodes mark {a.address} as failed." in told
         assert told[-4:] == [
             f"{b.address} and {c.address} vote in epoch {d.core.state.current_epoch}.",
-            f"{d.address} is a primary now, with epoch {d.core.state.current_epoch}.",
+            f"{d.address} becomes a primary, epoch {d.core.state.current_epoch}.",
             f"{d.address} takes over slots 0-5460.",
-            f"{b.address}, {c.address}, {d.address} and 2 more serve clients again.",
+            "5 nodes serve clients.",
         ]
         for slots in (range(10), range(10, 30)):
             await cluster.move_slots(slots, b)

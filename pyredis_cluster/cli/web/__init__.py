@@ -1,0 +1,1 @@
+"""The live page of `up --web` and `status --web`. docs/internals/page.md describes the parts."""

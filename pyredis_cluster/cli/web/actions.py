@@ -1,0 +1,108 @@
+"""Carries out the actions of the page."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from pyredis_cluster.cli.web import plans
+from pyredis_cluster.cli.web.client import Client
+from pyredis_cluster.cli.web.plans import Order, Plan, Step
+from pyredis_cluster.cli.web.site import RefusalError, Site
+from pyredis_cluster.cli.web.stepping import next_step
+from pyredis_cluster.diagnosis.survey import Survey
+
+_JOIN_LIMIT_S: Final = 30.0
+_PLANS: Final[Mapping[str, Callable[[Order], Plan]]] = {
+    **dict.fromkeys(("kill", "start", "pause", "resume"), plans.of_node),
+    **dict.fromkeys(("failover", "takeover"), plans.fail_over),
+    "partition": plans.partition,
+    "heal": plans.heal,
+    "reset": plans.reset,
+    "move": plans.move,
+    "remove": plans.remove,
+}
+
+
+def allowed(site: Site) -> list[str]:
+    """The names of all that a page of this site may ask for, besides the picture."""
+    if site.is_read_only:
+        return []
+    names = ["console", "traffic", "failover", "takeover", "step"]
+    if site.clock is not None:
+        names += ["speed", "kill", "start", "pause", "resume", "partition", "heal", "move"]
+        names += [] if site.keeps_data else ["reset"]
+        names += [] if site.add_node is None else ["add", "remove"]
+    return names
+
+
+class Actions:
+    """Plans and runs actions, one at a time. `survey` returns the present facts of the nodes."""
+
+    def __init__(self, site: Site, survey: Callable[[], Survey], client: Client) -> None:
+        self._site = site
+        self._survey = survey
+        self._client = client
+        self._turn = asyncio.Lock()
+
+    async def describe(self, fields: Mapping[str, object]) -> tuple[str, list[str]]:
+        """What an action would do now, and its commands. Raises RefusalError."""
+        return self._described(await self._plan(fields), fields)
+
+    async def run(self, fields: Mapping[str, object], announce: Callable[[str, list[str]], object]) -> None:
+        """Call `announce` with what `describe` returns, and carry the action out. Raises RefusalError."""
+        async with self._turn:
+            plan = await self._plan(fields)
+            announce(*self._described(plan, fields))
+            for step in await self._add(fields) if fields["action"] == "add" else plan.steps:
+                words = [word if isinstance(word, bytes) else os.fsencode(str(word)) for word in step.words]
+                reply = await self._client.call(step.address, words)
+                if reply.is_error:
+                    raise RefusalError(f"{step.address} replied: {reply.text.decode('utf-8', 'replace')}")
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._client.close()
+
+    def _order(self, fields: Mapping[str, object]) -> Order:
+        return Order(fields, self._survey(), [f"{each.host}:{each.port}" for each in self._site.members()])
+
+    async def _plan(self, fields: Mapping[str, object]) -> Plan:
+        name, order = str(fields.get("action")), self._order(fields)
+        if name not in allowed(self._site) or name not in (*_PLANS, "step", "add"):
+            raise RefusalError(f"This page has no action {name}. {self._site.note}".rstrip())
+        if name == "step":
+            return await next_step(order, self._client, self._site.credentials(order.node("to").address))
+        if name == "add":
+            role = f"a replica of {order.primary('node').address}" if "node" in fields else "an empty primary"
+            return Plan(f"Add {role}", [])
+        return _PLANS[name](order)
+
+    def _described(self, plan: Plan, fields: Mapping[str, object]) -> tuple[str, list[str]]:
+        is_add = fields["action"] == "add"
+        return plan.title, self._commands_to_add(fields) if is_add else list(map(str, plan.steps))
+
+    def _commands_to_add(self, fields: Mapping[str, object]) -> list[str]:
+        """The commands that add a node in a process of its own. The page starts its node in this process."""
+        order, last = self._order(fields), max(self._site.members(), key=lambda each: each.port)
+        port, known = last.port + 1, order.fault().address
+        add = f"pyredis-cluster cluster add-node {last.host}:{port} {known}"
+        if "node" in fields:
+            add += f" --cluster-slave --cluster-master-id {order.node().node_id}"
+        return [f"pyredis-cluster --port {port} --cluster-enabled yes --cluster-config-file {port}.conf", add]
+
+    async def _add(self, fields: Mapping[str, object]) -> list[Step]:
+        """Start a node and introduce it to the others. Returns the step that makes it a replica, if any."""
+        assert self._site.add_node is not None
+        primary_id = self._order(fields).node().node_id if "node" in fields else ""
+        try:
+            async with asyncio.timeout(_JOIN_LIMIT_S):
+                member = await self._site.add_node()
+        except TimeoutError:
+            raise RefusalError("The new node has not met all others yet. It goes on trying.") from None
+        except (OSError, RuntimeError) as error:
+            raise RefusalError(f"The node cannot be started: {error}") from None
+        step = Step(f"{member.host}:{member.port}", ("CLUSTER", "REPLICATE", primary_id))
+        return [step] if primary_id else []

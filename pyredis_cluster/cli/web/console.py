@@ -1,0 +1,90 @@
+"""The console of the page: runs a typed command, and tells the hash tag, the slot and the redirections."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final, TypedDict
+
+from pyredis_cluster.cli.client.formats import formatted, is_report
+from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.web.client import Client, Hop
+from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+
+_MOST_CHARACTERS: Final = 20_000
+_MOST_KEYS: Final = 8
+_ENDLESS: Final = frozenset((b"monitor", b"subscribe", b"psubscribe", b"ssubscribe", b"sync", b"psync"))
+_SECRET_NAME: Final = re.compile(rb"requirepass|(master|primary)auth|passwords|[\w-]+-pass", re.IGNORECASE)
+_PASSWORD_HASH: Final = re.compile(rb"#[0-9a-f]{64}")
+_HIDDEN: Final = b"(hidden)"
+_TAGGED: Final = re.compile(rb"([^{]*\{)([^}]+)(\}.*)", re.DOTALL)
+
+
+class Key(TypedDict):
+    """A key in three parts, of which the middle one is hashed, and its slot."""
+
+    parts: list[str]
+    slot: int
+
+
+class Outcome(TypedDict):
+    """What the console shows for a command."""
+
+    keys: list[Key]
+    hops: list[Hop]
+    text: str
+    isError: bool
+
+
+def located(key: bytes) -> Key:
+    """The hash tag and the slot of a key."""
+    match = _TAGGED.fullmatch(key)
+    parts = match.groups() if match else (b"", key, b"")
+    return Key(parts=[part.decode("utf-8", "backslashreplace") for part in parts], slot=key_slot(key))
+
+
+async def run_line(client: Client, address: str, line: str) -> Outcome:
+    """Send a typed command to the node at `address`, and follow redirections. Raises RefusalError."""
+    try:
+        request = split_words(line.encode("utf-8", "replace"))
+    except UnbalancedQuotes:
+        raise RefusalError("A quote is not closed.") from None
+    if not request:
+        raise RefusalError("Type a command, such as SET greeting hello.")
+    if request[0].lower() in _ENDLESS:
+        raise RefusalError(f"{request[0].decode().upper()} never ends: use pyredis-cli in a terminal for it.")
+    hops, reply = await client.follow(address, request)
+    reply = without_passwords(reply)
+    text = reply.text if is_report(request) and reply.text and not reply.is_error else formatted(reply)
+    shown = text.decode("utf-8", "backslashreplace").replace("\r\n", "\n").rstrip("\n")
+    if len(shown) > _MOST_CHARACTERS:
+        shown = f"{shown[:_MOST_CHARACTERS]}\n… and {len(shown) - _MOST_CHARACTERS} more characters"
+    keys = [located(key) for key in _keys_of(request)[:_MOST_KEYS]]
+    return Outcome(keys=keys, hops=hops, text=shown, isError=reply.is_error)
+
+
+def _keys_of(request: list[bytes]) -> Sequence[bytes]:
+    """The keys of a request. The node is not asked, since it may be down, or within MULTI."""
+    # Imported here, because `status --web` needs no part of the server.
+    from pyredis_cluster.commands.registry import COMMANDS
+    from pyredis_cluster.execution.acl.key_access import key_accesses
+
+    command = COMMANDS.get(request[0].lower())
+    if command is not None and command.subcommands and len(request) > 1:
+        command = command.subcommands.get(request[1].lower())
+    if command is None or len(request) < abs(command.arity):
+        return []
+    return [request[place] for place, _ in key_accesses(command, request)]
+
+
+def without_passwords(reply: Reply) -> Reply:
+    """The reply with all passwords and their hashes hidden, as CONFIG GET and ACL show them."""
+    items = [
+        Reply(Kind.STATUS, _HIDDEN)
+        if at % 2 and _SECRET_NAME.fullmatch(reply.items[at - 1].text) and (item.text or item.items)
+        else without_passwords(item)
+        for at, item in enumerate(reply.items)
+    ]
+    return Reply(reply.kind, _PASSWORD_HASH.sub(b"#" + _HIDDEN, reply.text), tuple(items))

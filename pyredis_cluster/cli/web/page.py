@@ -1,0 +1,61 @@
+"""Runs the live page of a site in the present event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import AsyncIterator
+from typing import Final
+
+from websockets.asyncio.server import ServerConnection
+
+from pyredis_cluster.cli.web.server import serving
+from pyredis_cluster.cli.web.show import Show
+from pyredis_cluster.cli.web.site import Site
+from pyredis_cluster.cli.web.visit import Visit
+
+_FRAME_S: Final = 0.2
+_UNWATCHED_S: Final = 1.0
+_SHARE: Final = 0.03
+"""The share of this thread's time that frames may take. With many nodes they come less often."""
+
+
+@contextlib.asynccontextmanager
+async def live_page(site: Site) -> AsyncIterator[str]:
+    """Serve the page during the block, and yield its address. Raises OSError."""
+    show, visits, is_wanted = Show(site), set[Visit](), asyncio.Event()
+
+    async def attend(connection: ServerConnection) -> None:
+        visits.add(visit := Visit(show, connection, is_wanted.set))
+        is_wanted.set()
+        try:
+            await visit.attend()
+        finally:
+            visits.remove(visit)
+
+    async def draw() -> None:
+        while True:
+            begun_s = time.thread_time()
+            show.look(is_watched=bool(visits))
+            for visit in visits:
+                visit.draw()
+            rest_s = max((time.thread_time() - begun_s) / _SHARE, _FRAME_S if visits else _UNWATCHED_S)
+            is_wanted.clear()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(is_wanted.wait(), rest_s)
+
+    drawing = asyncio.create_task(draw())
+    drawing.add_done_callback(_report_failure)
+    try:
+        async with serving(attend) as address:
+            yield address
+    finally:
+        drawing.cancel()
+        await show.close()
+
+
+def _report_failure(task: asyncio.Task[None]) -> None:
+    """Have the event loop log the exception that has ended a task. The nodes go on without their page."""
+    if not task.cancelled():
+        task.result()

@@ -1,0 +1,169 @@
+"""The commands for each action of the page. The page shows them, and runs exactly these."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
+from pyredis_cluster.diagnosis.wording import listed, slots_text
+from pyredis_cluster.protocol.slot_ranges import bits_of
+from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.protocol.words import quote_word
+
+_WORDS_SHOWN: Final = 12
+_MASTER_NAME: Final = "mymaster"
+
+
+class Step(NamedTuple):
+    """A command for the node at `address`. `secret` is a word of it that is not shown."""
+
+    address: str
+    words: Sequence[str | int | bytes]
+    secret: str | None = None
+
+    def __str__(self) -> str:
+        host, _, port = self.address.rpartition(":")
+        words = [
+            "PASSWORD" if word == self.secret else _for_shell(word) for word in self.words[:_WORDS_SHOWN]
+        ]
+        words += ["…"] if len(self.words) > _WORDS_SHOWN else []
+        return " ".join(["pyredis-cli", *(["-h", host] if host != "127.0.0.1" else []), "-p", port, *words])
+
+
+def _for_shell(word: str | int | bytes) -> str:
+    text = word.decode("utf-8", "replace") if isinstance(word, bytes) else str(word)
+    if isinstance(word, bytes) and (not text.isprintable() or "\ufffd" in text):
+        return "$'" + quote_word(word).decode()[1:-1].replace("'", "\\'") + "'"
+    return shlex.quote(text)
+
+
+class Plan(NamedTuple):
+    """An action: what it does in a sentence, and its commands."""
+
+    title: str
+    steps: Sequence[Step]
+
+
+class Order:
+    """A request of the page for an action. All methods raise RefusalError if it does not fit the nodes."""
+
+    def __init__(self, fields: Mapping[str, object], survey: Survey, own: Sequence[str]) -> None:
+        """`own` are the addresses of the nodes that FAULT can reach."""
+        self.fields = fields
+        self.survey = survey
+        self._own = own
+
+    def node(self, field: str = "node") -> Facts:
+        """The node whose address is in a field."""
+        return self._at(self.fields.get(field))
+
+    def nodes(self) -> list[Facts]:
+        """The nodes whose addresses are in the field `nodes`."""
+        names = self.fields.get("nodes")
+        if not isinstance(names, list) or not names:
+            raise RefusalError("Choose at least one node.")
+        return [self._at(name) for name in names]
+
+    def _at(self, name: object) -> Facts:
+        node = self.survey.at(name) if isinstance(name, str) else None
+        if node is None:
+            raise RefusalError(f"There is no node at {name}.")
+        return node
+
+    def slot(self, field: str) -> int:
+        """The slot whose number is in a field."""
+        slot = self.fields.get(field)
+        if type(slot) is not int or not 0 <= slot < SLOT_COUNT:
+            raise RefusalError(f"A slot is a number from 0 to {SLOT_COUNT - 1}.")
+        return slot
+
+    def primary(self, field: str) -> Facts:
+        """The running primary whose address is in a field."""
+        node = self.node(field)
+        if not node.is_up or node.role != "primary":
+            raise RefusalError(f"{node.address} is not a running primary.")
+        return node
+
+    def port(self, node: Facts) -> str:
+        """The port by which FAULT names a node."""
+        if node.address not in self._own:
+            raise RefusalError(f"{node.address} runs in another process: end or pause it there.")
+        return node.address.rpartition(":")[2]
+
+    def fault(self, *words: str | int, other_than: Facts | None = None) -> Step:
+        """A command FAULT, for the first node that answers. Sentinels do not have that command."""
+        for node in self.survey.running:
+            if node.address in self._own and node is not other_than and node.role != "sentinel":
+                return Step(node.address, ("FAULT", *words))
+        raise RefusalError("One server has to stay awake, to take the command that brings the others back.")
+
+
+def of_node(order: Order) -> Plan:
+    """Kill, start, pause or resume a node."""
+    node, verb = order.node(), str(order.fields["action"])
+    step = order.fault("NODE", order.port(node), verb.upper(), other_than=node)
+    return Plan(f"{verb.capitalize()} {node.address}", [step])
+
+
+def partition(order: Order) -> Plan:
+    """Separate some nodes from all others."""
+    nodes = order.nodes()
+    if all(node in nodes for node in order.survey.nodes if node.beliefs):
+        raise RefusalError("Leave at least one node on the other side.")
+    step = order.fault("PARTITION", *map(order.port, nodes))
+    return Plan(f"Cut off {listed([node.address for node in nodes])}", [step])
+
+
+def heal(order: Order) -> Plan:
+    """End all partitions, pauses and other faults."""
+    return Plan("Heal all partitions and pauses", [order.fault("HEAL", "ALL")])
+
+
+def reset(order: Order) -> Plan:
+    """Return to the state after the start."""
+    return Plan("Reset all nodes, and delete their keys", [order.fault("RESET")])
+
+
+def fail_over(order: Order) -> Plan:
+    """Promote a replica of a cluster, or have a sentinel promote one."""
+    node = order.node()
+    if node.role == "sentinel":
+        step = Step(node.address, ("SENTINEL", "FAILOVER", _MASTER_NAME))
+        return Plan(f"Have {node.address} promote a replica", [step])
+    mode = ["TAKEOVER"] if order.fields["action"] == "takeover" else []
+    title = f"Promote {node.address}" + (" without an election" if mode else "")
+    return Plan(title, [Step(node.address, ("CLUSTER", "FAILOVER", *mode))])
+
+
+def move(order: Order) -> Plan:
+    """Move a range of slots to a primary."""
+    first, last, target = order.slot("first"), order.slot("last"), order.primary("to")
+    if first > last:
+        raise RefusalError("The first slot must not be above the last.")
+    slots = bits_of([(first, last)])
+    if target.itself is not None and not slots & ~target.itself.slots:
+        raise RefusalError(f"{target.address} has {slots_text(slots)} already.")
+    step = order.fault("MIGRATE", "SLOT", first, last, "TO", order.port(target))
+    return Plan(f"Move {slots_text(slots)} to {target.address}", [step])
+
+
+def remove(order: Order) -> Plan:
+    """End a cluster node, and have all others forget it."""
+    survey, name = order.survey, order.fields.get("node")
+    known: Sequence[Belief] = list(survey.viewer.beliefs.values()) if survey.viewer is not None else []
+    belief = next((each for each in known if survey.name(each) == name), None)
+    if belief is None:
+        raise RefusalError(f"The cluster knows no node {name}.")
+    if belief.slots:
+        raise RefusalError(f"{name} still has slots: move them to another primary first.")
+    if any(each.primary_id == belief.node_id for each in known):
+        raise RefusalError(f"{name} still has replicas: remove them first.")
+    node = survey.facts_of(belief)
+    is_alive = node is not None and bool(node.beliefs)
+    steps = [order.fault("NODE", order.port(node), "KILL", other_than=node)] if node and is_alive else []
+    others = [each for each in survey.running if each is not node and belief.node_id in each.beliefs]
+    steps += [Step(each.address, ("CLUSTER", "FORGET", belief.node_id)) for each in others]
+    return Plan(f"Remove {name}", steps)

@@ -1,0 +1,96 @@
+"""What all open pages share: the survey, the story, the traffic and the pace of the clock."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.cli.web.actions import Actions
+from pyredis_cluster.cli.web.client import Client
+from pyredis_cluster.cli.web.frame import Framer, Json
+from pyredis_cluster.cli.web.pace import Pace
+from pyredis_cluster.cli.web.site import Site
+from pyredis_cluster.cli.web.source import Source
+from pyredis_cluster.cli.web.taps import Flight, Taps
+from pyredis_cluster.cli.web.traffic import Traffic
+from pyredis_cluster.diagnosis.story import Entry, Story
+from pyredis_cluster.diagnosis.survey import Survey
+from pyredis_cluster.diagnosis.wording import counted
+
+if TYPE_CHECKING:
+    from pyredis_cluster.testing.events import Event
+
+_WRITE_LIMIT_S: Final = 0.5
+_ACTION_LIMIT_S: Final = 120.0
+_ONE_LOSS_S: Final = 5.0
+"""Lost writes that are found within this many seconds share a sentence."""
+
+
+class Show:
+    """Follows the nodes of a site. Its memory is bounded, however long it runs."""
+
+    def __init__(self, site: Site) -> None:
+        self.site = site
+        self._source = Source(site)
+        self._taps = Taps()
+        self._framer = Framer()
+        self._flights: list[Flight] = []
+        self._loss: tuple[Entry, int] | None = None
+        self.survey = Survey([])
+        self.story = Story()
+        self.actions = Actions(site, self._source.survey, self.client(_ACTION_LIMIT_S))
+        self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._tell_loss)
+        self.pace = Pace(site.clock) if site.clock is not None else None
+        if site.timeline is not None:
+            site.timeline.listeners.append(self._hear)
+
+    def client(self, limit_s: float) -> Client:
+        """A new client of the nodes, which waits `limit_s` seconds for each reply."""
+        return Client(self.site.credentials, limit_s, lambda address: self.survey.at(address) is not None)
+
+    def look(self, *, is_watched: bool) -> None:
+        """Take a new survey. The messages between nodes are only collected while a page is open."""
+        members = self.site.members()
+        self.survey = survey = self._source.survey()
+        reporting = [f"{each.host}:{each.port}" for each in members]
+        reporting += map(str, self.site.seeds) if self.site.timeline is not None else ()
+        self.story.follow(survey, time.time(), reporting)
+        self._taps.attach(members, on=is_watched)
+        addresses = {node.node_id: node.address for node in survey.nodes}
+        self._flights = [each._replace(sender=addresses.get(each.sender, "")) for each in self._taps.take()]
+
+    def frame(self, selected: str) -> Json:
+        """All that a page draws, except for the story."""
+        counts = {name: self.traffic.counts[name] for name in ("acknowledged", "failed", "lost")}
+        return self._framer.frame(self.survey, selected, self.story.moves.running) | {
+            "flights": self._flights,
+            "traffic": {"isOn": self.traffic.is_on, **counts},
+            "speed": self.pace.speed if self.pace is not None else 1,
+        }
+
+    def _hear(self, event: Event) -> None:
+        if event.is_error:
+            return
+        self.story.note((event.node, event.what), time.time())
+        if event.what == "are reset":
+            self.begin_again()
+
+    def begin_again(self) -> None:
+        """Prepare for a reset of the nodes, which loses no writes, and needs a clock that runs."""
+        self.traffic.forget()
+        self.story.begin_again()
+        if self.pace is not None:
+            self.pace.set(1)
+
+    def _tell_loss(self, count: int) -> None:
+        now_s = time.time()
+        if self._loss is None or now_s - self._loss[0].time_s > _ONE_LOSS_S:
+            self._loss = self.story.add(now_s, "", "bad"), 0
+        entry, total = self._loss = self._loss[0], self._loss[1] + count
+        entry.text = f"The client finds {counted(total, 'acknowledged write')} lost."
+
+    async def close(self) -> None:
+        """Stop everything, and close all connections."""
+        self.begin_again()
+        self.actions.close()
+        await self._source.close()

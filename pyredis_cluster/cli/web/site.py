@@ -1,0 +1,42 @@
+"""What a page shows, and what it may do."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from pyredis_cluster.admin.address import Address
+    from pyredis_cluster.admin.link import Credentials
+    from pyredis_cluster.server.groups.server_group import Member
+    from pyredis_cluster.testing.clock import Clock
+    from pyredis_cluster.testing.events import Timeline
+
+
+class RefusalError(Exception):
+    """A request of the page cannot be carried out. The message is a sentence for the user."""
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """The nodes of a page.
+
+    `members` returns those in this process. All others are polled: `seeds`, and those that any node knows.
+    `credentials` gives the login for an address. `timeline` has the events of the members and the seeds.
+
+    Without `clock`, the nodes allow no faults or run in other processes. `add_node` starts another cluster
+    node; it is None where the set of nodes is fixed. `keeps_data` forbids a reset. If `is_read_only`, nodes
+    are sent nothing but the questions of `status`. `note` tells the user why actions are missing.
+    """
+
+    credentials: Callable[[str], Credentials]
+    seeds: Sequence[Address] = ()
+    members: Callable[[], Sequence[Member]] = tuple
+    timeline: Timeline | None = None
+    clock: Clock | None = None
+    add_node: Callable[[], Awaitable[Member]] | None = None
+    keeps_data: bool = False
+    is_read_only: bool = False
+    note: str = ""
+    poll_s: float = 0.5

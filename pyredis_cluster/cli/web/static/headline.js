@@ -1,0 +1,76 @@
+/** Draws the state of the whole: the summary, the reason, and the notices above the nodes. */
+
+import { find, set, write } from "./dom.js";
+import { counted, short } from "./names.js";
+
+/** @import { Frame, Tone } from "./types.js" */
+
+/**
+ * @param {string} state
+ * @param {Tone} stateTone
+ * @param {string} reason
+ * @param {Tone} reasonTone
+ * @param {string} more
+ */
+function say(state, stateTone, reason, reasonTone, more) {
+  write(set(find("#state"), { class: `pill ${stateTone}` }), state);
+  write(set(find("#reason"), { class: reasonTone }), reason);
+  write(find("#more-reasons"), more);
+  document.title = `${state} · pyredis-cluster`;
+}
+
+/** @param {Frame} frame */
+export function drawHeadline(frame) {
+  const [first, ...others] = frame.reasons;
+  if (!first) return;
+  const more = [frame.speed ? "" : "The clock is stopped.", first.remedy, ...others.map(({ text }) => text)];
+  const isWell = frame.isCluster ? frame.isOk : first.level !== "bad";
+  const states = frame.isCluster ? ["cluster down", "cluster ok"] : ["primary in trouble", "primary ok"];
+  const text = short(more.filter(Boolean).join(" ")).replaceAll("`", "");
+  say(states[Number(isWell)] ?? "", isWell ? "good" : "bad", short(first.text), first.level, text);
+  write(find("#summary"), summaryOf(frame));
+
+  find("#picture").classList.toggle("own-view", Boolean(frame.viewer));
+  find("#viewpoint").hidden = !frame.viewer;
+  write(find("#viewpoint span"), `As ${short(frame.viewer)} sees it`);
+  find("#legend-sentinel").hidden = !frame.nodes.some(({ role }) => role === "sentinel");
+  if (frame.flights.length) find("#legend-gossip").hidden = false;
+  drawProgress(frame);
+}
+
+/** Say that the server has ended. The last picture stays, dimmed. */
+export function drawOffline() {
+  document.body.classList.add("offline");
+  find("main").inert = find("#clock").inert = true;
+  const more = "This is its last picture. Each start prints a new address.";
+  say("disconnected", "", "pyredis-cluster has ended, or cannot be reached.", "warn", more);
+}
+
+/** @param {Frame} frame */
+function summaryOf({ nodes, isCluster, epoch, viewer }) {
+  const present = nodes.filter((node) => node.isKnown && (viewer || (node.state === "up" && !node.side)));
+  /** @param {string} role */
+  const having = (role) => present.filter((node) => node.role === role);
+  const keys = having("primary").reduce((sum, node) => sum + (node.keys ?? 0), 0);
+  const sentinels = having("sentinel").length;
+  const facts = [
+    counted(having("primary").length, "primary", "primaries"),
+    counted(having("replica").length, "replica"),
+    sentinels ? counted(sentinels, "sentinel") : "",
+    !viewer && present.length < nodes.length ? `${nodes.length - present.length} missing` : "",
+    viewer ? "" : counted(keys, "key"),
+    isCluster || sentinels ? `epoch ${epoch}` : "",
+  ];
+  return facts.filter(Boolean).join(" · ");
+}
+
+/** @param {Frame} frame */
+function drawProgress({ moves: [move], transfers: [transfer] }) {
+  const [moved, left] = [transfer?.keys_moved ?? 0, transfer?.keys_left ?? null];
+  const total = left === null || move ? 0 : moved + left;
+  const keys = total ? `: ${moved} of ${counted(total, "key")}` : "";
+  const open = transfer ? `Slot ${transfer.slot}, ${transfer.source} → ${transfer.target}${keys}` : "";
+  find("#progress").hidden = !move && !transfer;
+  write(find("#progress span"), short(move && !transfer?.keys_left ? move.text : open));
+  set(find("#progress progress"), { value: moved, max: total || 1 }).hidden = !total;
+}

@@ -1,0 +1,82 @@
+/** Connects the parts of the page, and holds the little that they share. */
+
+import { drawConsole, startConsole } from "./console.js";
+import { drawControls } from "./controls.js";
+import { openMove, openPartition } from "./dialogs.js";
+import { find, set } from "./dom.js";
+import { launch, votesFor } from "./flights.js";
+import { drawHeadline, drawOffline } from "./headline.js";
+import { layOut } from "./layout.js";
+import { drawLinks, drawRoute } from "./links.js";
+import { learnHosts } from "./names.js";
+import { drawNodes } from "./nodes.js";
+import { request } from "./orders.js";
+import { drawSlots } from "./slots.js";
+import { listen } from "./socket.js";
+import { drawStory } from "./story.js";
+
+/** @import { Route } from "./links.js" */
+/** @import { Frame } from "./types.js" */
+
+const ROUTE_SHOWN_MS = 12_000;
+const UNITS_PER_REM = 14;
+
+/** @type {Frame | undefined} */
+let latest;
+let selected = "";
+/** @type {(Route & {untilMs: number}) | undefined} */
+let route;
+
+const selectedNode = () => latest?.nodes.find(({ name }) => name === selected);
+
+/**
+ * Select a node. Selecting it again, or nothing, returns to the whole picture.
+ * @param {string} name
+ */
+function onSelect(name) {
+  selected = name === selected ? "" : name;
+  request("select", { node: selected });
+}
+
+/** @param {Frame} frame */
+function draw(frame) {
+  latest = frame;
+  learnHosts(frame.nodes);
+  drawHeadline(frame);
+  drawStory(frame.story);
+  drawControls(frame, selectedNode());
+  drawConsole(frame);
+
+  // The picture grows with the page's font, so that it is as legible on a projector as the text is.
+  const scale = Number.parseFloat(getComputedStyle(document.documentElement).fontSize) / UNITS_PER_REM;
+  const stage = find("#stage");
+  drawSlots(frame, route?.slot, stage.clientWidth / scale);
+  const [width, height] = [stage.clientWidth / scale, stage.clientHeight / scale];
+  set(find("#ring", SVGSVGElement), { viewBox: `${-width / 2} ${-height / 2} ${width} ${height}` });
+  const layout = layOut(frame, width, height);
+  launch(frame, layout);
+  drawLinks(frame, layout);
+  drawRoute(route && route.untilMs > performance.now() ? route : null, layout);
+  drawNodes(frame, layout, { selected, votesFor, onSelect });
+}
+
+listen(draw, drawOffline);
+startConsole((taken) => {
+  route = { ...taken, untilMs: performance.now() + ROUTE_SHOWN_MS };
+});
+
+find("#viewpoint button").addEventListener("click", () => onSelect(""));
+addEventListener("keydown", ({ key }) => {
+  if (key !== "Escape" || document.querySelector("dialog[open]")) return;
+  route = undefined;
+  onSelect("");
+});
+find("#open-partition").addEventListener("click", () => latest && openPartition(latest, selectedNode()));
+find("#open-move").addEventListener("click", () => latest && openMove(latest, selectedNode(), route?.slot));
+find("#theme").addEventListener("click", () => {
+  const { style } = document.documentElement;
+  const isDark = style.colorScheme
+    ? style.colorScheme === "dark"
+    : matchMedia("(prefers-color-scheme: dark)").matches;
+  style.colorScheme = isDark ? "light" : "dark";
+});

@@ -1,0 +1,91 @@
+/** Sends actions to the server, and shows their commands beforehand. */
+
+import { find, set } from "./dom.js";
+import { short } from "./names.js";
+import { ask, refusalOf } from "./socket.js";
+import { commandLines } from "./story.js";
+
+/** @import { Order } from "./types.js" */
+
+const panel = find("#command");
+panel.textContent = "Point at a button to see its command.";
+
+/**
+ * @param {HTMLElement} output
+ * @param {string} tone
+ * @param {unknown} error
+ */
+function showRefusal(output, tone, error) {
+  set(output, { class: `command ${tone}` }).textContent = short(refusalOf(error));
+}
+
+/**
+ * Show what an order would do, or why it would be refused.
+ * @param {Order} order
+ */
+export async function preview(order, output = panel) {
+  try {
+    const { title, commands } = await ask("describe", order);
+    set(output, { class: "command" }).replaceChildren(short(title), ...commandLines(commands));
+  } catch (error) {
+    showRefusal(output, "", error);
+  }
+}
+
+/**
+ * Carry out an order. Its commands appear in the story, and a refusal in the panel. Returns whether it worked.
+ * @param {Order} order
+ */
+export async function act(order) {
+  try {
+    await ask("act", order);
+    return true;
+  } catch (error) {
+    showRefusal(panel, "bad", error);
+    return false;
+  }
+}
+
+/**
+ * Send a request that is no action. A refusal appears in the panel.
+ * @param {string} kind
+ * @param {object} fields
+ */
+export function request(kind, fields) {
+  ask(kind, fields).catch((error) => showRefusal(panel, "bad", error));
+}
+
+/**
+ * Have a button show a fixed explanation while it is pointed at or has the focus.
+ * @param {HTMLElement} button
+ * @param {string} text
+ * @param {string} command
+ */
+export function explain(button, text, command) {
+  const show = () => set(panel, { class: "command" }).replaceChildren(text, ...commandLines([command]));
+  for (const event of ["pointerenter", "focus"]) button.addEventListener(event, show);
+}
+
+/** @type {WeakMap<HTMLElement, Order>} */
+const offers = new WeakMap();
+
+/**
+ * Let a button carry out an order. Without an order, the button is hidden.
+ * @param {HTMLElement} button
+ * @param {Order | false} order
+ */
+export function offer(button, order) {
+  button.hidden = !order;
+  if (!order) return;
+  if (!offers.has(button)) {
+    const present = () => offers.get(button) ?? order;
+    for (const event of ["pointerenter", "focus"]) button.addEventListener(event, () => preview(present()));
+    button.addEventListener("click", async () => {
+      // The same button now stands for the next step, with another command.
+      if ((await act(present())) && button.id === "next-step" && !button.hidden) preview(present());
+    });
+  }
+  const isNew = offers.has(button) && offers.get(button)?.action !== order.action;
+  offers.set(button, order);
+  if (isNew && button.matches(":hover, :focus")) preview(order);
+}

@@ -1,0 +1,59 @@
+/** The messages of the server. `frame.py`, `show.py`, `visit.py` and `console.py` make them. */
+
+/**
+ * @typedef {[first: number, last: number]} Run
+ * @typedef {"" | "good" | "warn" | "bad"} Tone
+ */
+
+/**
+ * @typedef {object} Node
+ * @property {string} name Its address.
+ * @property {number} number Selects its letter and colour.
+ * @property {"up" | "down" | "paused" | "unreachable"} state The truth, whatever other nodes believe.
+ * @property {"primary" | "replica" | "sentinel"} role
+ * @property {string} primary The name of a replica's primary.
+ * @property {number} epoch
+ * @property {Run[]} slots
+ * @property {boolean} isDead Whether nobody serves its slots.
+ * @property {boolean} isKnown False if the selected node has never heard of it.
+ * @property {"" | "suspected" | "failed" | "joining" | "lost"} doubt
+ * @property {number} wait The part of the timeout for which it has been silent, from 0 to 1.
+ * @property {number | null} keys
+ * @property {string} lag
+ * @property {number} side Its side of a partition; 0 for the largest.
+ */
+
+/**
+ * @typedef {{code: string, level: Tone, text: string, remedy: string}} Reason
+ * @typedef {{slot: number, source: string, target: string, keys_left: ?number, keys_moved: ?number}} Transfer
+ * @typedef {{number: number, time: number, text: string, tone: Tone, commands: string[]}} Entry
+ * @typedef {[sender: string, receiver: string, kind: "gossip" | "fail" | "request" | "vote"]} Flight
+ * @typedef {{isOn: boolean, acknowledged: number, failed: number, lost: number}} Traffic
+ */
+
+/**
+ * @typedef {object} Frame
+ * @property {boolean} isCluster
+ * @property {boolean} isOk
+ * @property {number} epoch
+ * @property {string} viewer The node whose beliefs are shown; empty for the whole picture.
+ * @property {Reason[]} reasons
+ * @property {Node[]} nodes
+ * @property {Transfer[]} transfers
+ * @property {{text: string, slots: Run[]}[]} moves
+ * @property {Flight[]} flights
+ * @property {Traffic} traffic
+ * @property {number} speed
+ * @property {Entry[]} story The entries that are new or have changed.
+ * @property {string[]} allowed The actions that the server takes.
+ * @property {string} note Why others are missing.
+ */
+
+/**
+ * @typedef {{parts: [before: string, hashed: string, after: string], slot: number}} Key
+ * @typedef {[node: string, redirection: string]} Hop
+ * @typedef {{keys: Key[], hops: Hop[], text: string, isError: boolean}} Outcome
+ * @typedef {{action: string} & Record<string, unknown>} Order
+ */
+
+export {};

@@ -1,0 +1,54 @@
+"""Moves one slot a step at a time, with the commands of `redis-cli --cluster reshard`.
+
+The next step follows from the state of the nodes, so a migration that began elsewhere can be continued.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.cli.web.client import Client
+from pyredis_cluster.cli.web.plans import Order, Plan, Step
+from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.diagnosis.survey import Facts, OpenSlot
+from pyredis_cluster.diagnosis.wording import counted
+
+_MOST_KEYS: Final = 1000
+_TIMEOUT_MS: Final = 5000
+
+
+async def next_step(order: Order, client: Client, login: Credentials) -> Plan:
+    """The next step of moving the slot `first` to the primary `to`. Raises RefusalError."""
+    slot, target = order.slot("first"), order.primary("to")
+    owners = [node for node in order.survey.running if node.itself and node.itself.slots >> slot & 1]
+    source = next((node for node in owners if node is not target), None)
+    if source is None:
+        raise RefusalError(
+            f"{target.address} has slot {slot} already." if owners else f"No running node owns slot {slot}."
+        )
+    importing, migrating = _open(target, slot), _open(source, slot)
+    if migrating is not None and migrating.other_id != target.node_id:
+        raise RefusalError(f"Slot {slot} is moving to {order.survey.name_of(migrating.other_id)} already.")
+    if importing is None:
+        words = ("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
+        return Plan(f"Tell {target.address} to import slot {slot}", [Step(target.address, words)])
+    if migrating is None:
+        words = ("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
+        return Plan(f"Tell {source.address} to migrate slot {slot}", [Step(source.address, words)])
+    request = [b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, b"%d" % _MOST_KEYS]
+    keys = sorted([key.text for key in (await client.call(source.address, request)).items])
+    if not keys:
+        words = ("CLUSTER", "SETSLOT", slot, "NODE", target.node_id)
+        steps = [Step(node.address, words) for node in (target, source)]
+        return Plan(f"Make {target.address} the owner of slot {slot}", steps)
+    # Stop half-way once, where clients get ASK for some keys and not for others.
+    keys = keys if importing.keys else keys[: (len(keys) + 1) // 2]
+    host, _, port = target.address.rpartition(":")
+    migrate: list[str | int | bytes] = ["MIGRATE", host, port, "", 0, _TIMEOUT_MS, *login.migrate_words()]
+    title = f"Move {counted(len(keys), 'key')} of slot {slot} to {target.address}"
+    return Plan(title, [Step(source.address, [*migrate, "KEYS", *keys], login.password)])
+
+
+def _open(node: Facts, slot: int) -> OpenSlot | None:
+    return next((each for each in node.open_slots if each.slot == slot), None)

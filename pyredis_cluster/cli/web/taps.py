@@ -1,0 +1,69 @@
+"""Collects the messages between nodes in this process, so that the page can show them in flight."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from pyredis_cluster.cluster.wire import MessageType
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cluster.messages import Header
+    from pyredis_cluster.server.groups.server_group import Member
+    from pyredis_cluster.server.sentinel.driver import SentinelDriver
+
+_MOST_GOSSIP: Final = 24
+_MOST_OTHERS: Final = 120
+_GOSSIP: Final = "gossip"
+_KINDS: Final[dict[int, str]] = {
+    MessageType.FAIL: "fail",
+    MessageType.FAILOVER_AUTH_REQUEST: "request",
+    MessageType.FAILOVER_AUTH_ACK: "vote",
+}
+
+
+class Flight(NamedTuple):
+    """A message: the id or address of its sender, the address of its receiver, and its kind."""
+
+    sender: str
+    receiver: str
+    kind: str
+
+
+class Taps:
+    """Keeps the latest messages until `take`. Gossip cannot push the rare ones out."""
+
+    def __init__(self) -> None:
+        self._gossip: deque[Flight] = deque(maxlen=_MOST_GOSSIP)
+        self._others: deque[Flight] = deque(maxlen=_MOST_OTHERS)
+
+    def attach(self, members: Iterable[Member], *, on: bool) -> None:
+        """Listen to these nodes, or stop that. Call it regularly: a node loses its tap when it restarts."""
+        for member in filter(lambda each: each.is_up, members):
+            address, server = f"{member.host}:{member.port}", member.server
+            if server.cluster is not None:
+                server.cluster.bus.tap = partial(self._received, address) if on else None
+            elif server.sentinel is not None:
+                server.sentinel.tap = partial(self._sent, address, server.sentinel) if on else None
+
+    def take(self) -> list[Flight]:
+        """The messages since the last call."""
+        flights = [*self._gossip, *self._others]
+        self._gossip.clear()
+        self._others.clear()
+        return flights
+
+    def _add(self, flight: Flight) -> None:
+        (self._gossip if flight.kind == _GOSSIP else self._others).append(flight)
+
+    def _received(self, receiver: str, header: Header) -> None:
+        self._add(Flight(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
+
+    def _sent(self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]) -> None:
+        if link_id in sentinel.core.state.connections:
+            to = sentinel.core.state.connections[link_id][1].instance.address
+            # SENTINEL is-master-down-by-addr asks for an opinion, or with a run id for a vote.
+            is_request = argv[0].lower() == b"sentinel" and argv[-1] != b"*"
+            self._add(Flight(sender, f"{to.ip.decode()}:{to.port}", "request" if is_request else _GOSSIP))

@@ -1,0 +1,87 @@
+"""A client that writes all the time, and finds out which acknowledged writes were lost.
+
+It increments a fixed set of counters in turn. If a counter comes back lower than a value that was
+acknowledged, the difference is lost. A write that failed may still have been applied, which is no loss.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections import Counter
+from collections.abc import Callable
+from typing import Final
+
+from pyredis_cluster.cli.client.replies import Kind
+from pyredis_cluster.cli.web.client import Client
+from pyredis_cluster.diagnosis.survey import Survey
+from pyredis_cluster.protocol.slots import key_slot
+
+KEYS: Final = tuple(b"traffic:%d" % number for number in range(60))
+_PAUSE_S: Final = 0.04
+
+
+class Traffic:
+    """Counts `acknowledged`, `failed` and `lost` writes in `counts`.
+
+    `survey` returns the latest survey, and `on_loss` is called with the number of writes found to be lost.
+    """
+
+    def __init__(self, client: Client, survey: Callable[[], Survey], on_loss: Callable[[int], None]) -> None:
+        self._client = client
+        self._survey = survey
+        self._on_loss = on_loss
+        self._task: asyncio.Task[None] | None = None
+        self._acknowledged: dict[bytes, int] = {}
+        self._routes: dict[bytes, str] = {}
+        self.counts: Counter[str] = Counter()
+
+    @property
+    def is_on(self) -> bool:
+        """Whether the client is writing."""
+        return self._task is not None
+
+    def switch(self, *, on: bool) -> None:
+        """Start or stop writing. The counts stay."""
+        if on and self._task is None:
+            self._task = asyncio.create_task(self._run())
+        elif not on and self._task is not None:
+            self._task.cancel()
+            self._task = None
+            self._client.close()
+
+    def forget(self) -> None:
+        """Stop, and start from zero next time: the keys are being deleted on purpose."""
+        self.switch(on=False)
+        self._acknowledged.clear()
+        self._routes.clear()
+        self.counts.clear()
+
+    async def _run(self) -> None:
+        for key in itertools.cycle(KEYS):
+            await self._write(key)
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _write(self, key: bytes) -> None:
+        # Like a real client, keep to a node until it fails or redirects. That is how writes get lost.
+        address = self._routes.pop(key, None) or self._primary_for(key)
+        hops, reply = await self._client.follow(address, [b"INCR", key])
+        if reply.kind is not Kind.INTEGER:
+            self.counts["failed"] += 1
+            return
+        self._routes[key] = next(hop.address for hop in hops if hop.redirection != "MOVED")
+        self.counts["acknowledged"] += 1
+        value = int(reply.text)
+        lost = self._acknowledged.get(key, 0) + 1 - value
+        self._acknowledged[key] = value
+        if lost > 0:
+            self.counts["lost"] += lost
+            self._on_loss(lost)
+
+    def _primary_for(self, key: bytes) -> str:
+        survey = self._survey()
+        beliefs = survey.viewer.beliefs.values() if survey.viewer is not None else ()
+        for each in beliefs:
+            if each.slots >> key_slot(key) & 1 if survey.is_cluster else each.role == "primary":
+                return survey.name(each)
+        return ""

@@ -1,0 +1,150 @@
+"""One open page: sends it frames, and answers its requests."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Final
+
+from websockets.asyncio.server import ServerConnection
+from websockets.exceptions import ConnectionClosed
+
+from pyredis_cluster.cli.web.actions import allowed
+from pyredis_cluster.cli.web.console import located, run_line
+from pyredis_cluster.cli.web.frame import Json
+from pyredis_cluster.cli.web.pace import SPEEDS
+from pyredis_cluster.cli.web.show import Show
+from pyredis_cluster.cli.web.site import RefusalError
+
+Request = Mapping[str, object]
+
+_CONSOLE_LIMIT_S: Final = 5.0
+_MOST_REQUESTS: Final = 32
+
+
+class Visit:
+    """A page that is connected. `hurry` asks for the next frame at once."""
+
+    def __init__(self, show: Show, connection: ServerConnection, hurry: Callable[[], None]) -> None:
+        self._show = show
+        self._connection = connection
+        self._hurry = hurry
+        self._console = show.client(_CONSOLE_LIMIT_S)
+        self._selected = ""
+        self._told: dict[int, str] = {}
+        self._frame = ""
+        self._has_frame = asyncio.Event()
+        self._handlers: dict[str, Callable[[Request], Awaitable[object]]] = {
+            "select": self._select,
+            "locate": self._locate,
+            "describe": self._describe,
+            "act": self._act,
+            "console": self._run_line,
+            "traffic": self._switch_traffic,
+            "speed": self._set_speed,
+        }
+
+    def draw(self) -> None:
+        """Make the next frame, unless the page has not taken the last one yet: nothing piles up for it."""
+        if self._has_frame.is_set():
+            return
+        entries = self._show.story.entries
+        news = [
+            {"number": each.number, "time": each.time_s, "text": each.text, "tone": each.tone}
+            | {"commands": each.commands}
+            for each in entries
+            if self._told.get(each.number) != each.text
+        ]
+        self._told = {each.number: each.text for each in entries}
+        site = self._show.site
+        more = {"story": news, "allowed": allowed(site), "note": site.note}
+        self._frame = json.dumps({"frame": self._show.frame(self._selected) | more})
+        self._has_frame.set()
+
+    async def attend(self) -> None:
+        """Serve the page until it is closed."""
+        tasks = {asyncio.create_task(self._send_frames())}
+        try:
+            with contextlib.suppress(ConnectionClosed):
+                async for message in self._connection:
+                    if len(tasks) > _MOST_REQUESTS:
+                        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                    tasks.add(task := asyncio.create_task(self._answer(message)))
+                    task.add_done_callback(tasks.discard)
+        finally:
+            for task in tasks:
+                task.cancel()
+            self._console.close()
+
+    async def _send_frames(self) -> None:
+        with contextlib.suppress(ConnectionClosed):
+            while await self._has_frame.wait():
+                await self._connection.send(self._frame)
+                self._has_frame.clear()
+
+    async def _answer(self, message: str | bytes) -> None:
+        request = _parsed(message)
+        kind = str(request.get("kind"))
+        answer: Json = {"id": request.get("id")}
+        try:
+            if kind not in self._handlers:
+                raise RefusalError(
+                    f"A request is a JSON object whose kind is one of {', '.join(self._handlers)}."
+                )
+            if kind in ("console", "traffic", "speed") and kind not in allowed(self._show.site):
+                raise RefusalError(f"This page has no {kind}. {self._show.site.note}".rstrip())
+            answer["result"] = await self._handlers[kind](request)
+        except RefusalError as error:
+            answer["refusal"] = str(error)
+        if kind != "describe":
+            self._hurry()
+        with contextlib.suppress(ConnectionClosed):
+            await self._connection.send(json.dumps(answer))
+
+    async def _select(self, request: Request) -> None:
+        self._selected = str(request.get("node"))
+
+    async def _locate(self, request: Request) -> object:
+        return located(str(request.get("key")).encode("utf-8", "replace"))
+
+    async def _describe(self, request: Request) -> Json:
+        title, commands = await self._show.actions.describe(request)
+        return {"title": title, "commands": commands}
+
+    async def _act(self, request: Request) -> None:
+        show = self._show
+        if request.get("action") == "add" and show.pace is not None and not show.pace.speed:
+            raise RefusalError("Nodes meet only while their clock runs.")
+
+        def announce(title: str, commands: list[str]) -> None:
+            show.story.add(time.time(), title, commands=commands)
+            if request["action"] == "reset":
+                show.begin_again()
+
+        # An action goes on if its page is closed: half of it would leave the nodes in an odd state.
+        await asyncio.shield(show.actions.run(request, announce))
+
+    async def _run_line(self, request: Request) -> object:
+        address = str(request.get("node"))
+        if self._show.survey.at(address) is None:
+            raise RefusalError(f"There is no node at {address}.")
+        return await run_line(self._console, address, str(request.get("line")))
+
+    async def _switch_traffic(self, request: Request) -> None:
+        self._show.traffic.switch(on=request.get("on") is True)
+
+    async def _set_speed(self, request: Request) -> None:
+        speed, pace = request.get("speed"), self._show.pace
+        if not isinstance(speed, int | float) or speed not in SPEEDS or pace is None:
+            raise RefusalError(f"The speed of the clock is one of {', '.join(map(str, SPEEDS))}.")
+        pace.set(speed)
+
+
+def _parsed(message: str | bytes) -> Request:
+    with contextlib.suppress(ValueError, RecursionError):
+        if isinstance(request := json.loads(message), dict):
+            return request
+    return {}

@@ -1,0 +1,121 @@
+"""Takes a screenshot of each state of the page: `python -m tests.page.pictures DIRECTORY [SCENE ...]`.
+
+Each is taken on a laptop's screen in light, and on a projector's in dark. With `--swap` it is the reverse.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from playwright.sync_api import expect
+
+from tests.page.driving import User, chromium, visiting
+from tests.support.up import with_page
+
+SIZES = ((1280, 720), (1920, 1080))
+Scene = Callable[[User], Iterator[str]]
+
+
+def failover(user: User) -> Iterator[str]:
+    yield "start"
+    user.page.get_by_role("switch").click()
+    user.type("SET {user:1}:name Ada")
+    yield "moved"
+    user.select(2)
+    user.page.locator("#kill").hover()
+    yield "selected"
+    user.press("Kill")
+    user.show_all()
+    expect(user.node(2).locator(".wait")).to_have_attribute("stroke-dasharray", re.compile(r"0\.[6-9]"))
+    user.press("Stop")
+    yield "silence"
+    user.press("1×")
+    expect(user.reason).to_contain_text("election")
+    user.press("Stop")
+    yield "failed"
+    user.press("1×")
+    user.page.wait_for_function("() => document.querySelector('#flights .vote')")
+    user.page.evaluate("document.getAnimations().forEach(each => { each.pause(); each.currentTime = 1350 })")
+    yield "votes"
+    user.page.evaluate("document.getAnimations().forEach(each => each.finish())")
+    user.do(0, "Kill")
+    user.do(1, "Kill")
+    expect(user.page.locator("#state")).to_have_text("cluster down")
+    yield "no-majority"
+
+
+def partition(user: User) -> Iterator[str]:
+    user.page.get_by_role("switch").click()
+    user.press("Partition…")
+    user.page.get_by_role("checkbox").nth(2).check()
+    yield "partition-dialog"
+    user.press("Cut off")
+    expect(user.page.locator("#lost")).not_to_have_text("0")
+    expect(user.reason).to_contain_text("does not know")
+    yield "partition"
+    user.select(2)
+    yield "minority"
+
+
+def resharding(user: User) -> Iterator[str]:
+    user.press("Add node")
+    expect(user.page.locator(".node")).to_have_count(7)
+    user.type("MSET {user}:name Ada {user}:town London")
+    user.press("Move slots…")
+    yield "move-dialog"
+    user.press("Step by step")
+    for text in ("to migrate", "Move 1 key"):
+        user.press("Next step")
+        expect(user.story).to_contain_text(text)
+    user.page.locator("#prompt-node").select_option(index=1)
+    user.type("GET {user}:name")
+    yield "ask"
+
+
+def sentinels(user: User) -> Iterator[str]:
+    yield "sentinels"
+    user.do(0, "Kill")
+    expect(user.reason).to_contain_text("The primary serves clients")
+    yield "sentinels-failover"
+
+
+def many(user: User) -> Iterator[str]:
+    user.do(4, "Kill")
+    user.do(17, "Pause")
+    expect(user.story).to_contain_text("becomes a primary")
+    yield "thirty"
+
+
+SCENES: dict[Scene, tuple[str, ...]] = {
+    **dict.fromkeys((failover, partition, resharding), ()),
+    sentinels: ("--sentinels", "3"),
+    many: ("--primaries", "10", "--replicas", "2"),
+}
+
+
+def main(directory: str, *words: str) -> None:
+    schemes = ("dark", "light") if "--swap" in words else ("light", "dark")
+    chosen = [scene for scene in SCENES if scene.__name__ in words] or SCENES
+    with chromium() as browser:
+        for scene in chosen:
+            up = ("up", "--port", "auto", "--cluster-node-timeout", "5000", *SCENES[scene])
+            with (
+                tempfile.TemporaryDirectory() as home,
+                with_page(Path(home), *up) as (_, told),
+                visiting(browser, told["web"], told) as user,
+            ):
+                for name in scene(user):
+                    for (width, height), scheme in zip(SIZES, schemes, strict=True):
+                        user.page.set_viewport_size({"width": width, "height": height})
+                        user.page.emulate_media(color_scheme=scheme)
+                        user.page.wait_for_timeout(900)  # The nodes slide to their new places.
+                        user.page.screenshot(path=f"{directory}/{name}-{width}-{scheme}.png")
+                    user.page.set_viewport_size({"width": SIZES[0][0], "height": SIZES[0][1]})
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

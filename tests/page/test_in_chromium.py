@@ -1,0 +1,195 @@
+"""The live page in a real browser. `.ci/page` installs what these tests need."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+pytest.importorskip("playwright", reason="`bash .ci/page` runs the tests in a browser")
+
+from playwright.sync_api import expect
+
+from tests.page.driving import User, chromium, visiting
+from tests.support.cluster_programs import QUICK_TO_FAIL, form, running
+from tests.support.program import connect
+from tests.support.servers import REDIS_7_0
+from tests.support.up import with_page
+
+if TYPE_CHECKING:
+    from playwright.sync_api import Browser
+
+pytestmark = pytest.mark.long
+
+MARKUP = "<img src=x onerror=alert(1)>"
+RECORDER = """() => {
+    window.seen = new Set();
+    new MutationObserver(() => {
+        for (const flight of document.querySelectorAll("#flights > *")) seen.add(flight.classList[0]);
+    }).observe(document.querySelector("#flights"), { childList: true });
+}"""
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    with chromium() as started:
+        yield started
+
+
+@contextlib.contextmanager
+def user_of_up(browser: Browser, directory: Path, *options: str) -> Iterator[User]:
+    words = ("up", "--port", "auto", "--cluster-node-timeout", "2000", *options)
+    with with_page(directory, *words) as (_, told), visiting(browser, told["web"], told) as user:
+        yield user
+
+
+def test_a_failover(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path) as user:
+        a, b, c, d = user.ports[:4]
+        user.page.evaluate(RECORDER)
+        user.select(0)
+        user.page.locator("#kill").hover()
+        expect(user.page.locator("#command")).to_contain_text(f"pyredis-cli -p {b} FAULT NODE {a} KILL")
+        user.press("0.25×")
+        user.press("Kill")
+        expect(user.page.locator("#slot-bar .dead")).to_have_text(f"A {a} · not served")
+        expect(user.node(0).locator(".wait")).to_have_attribute("stroke-dasharray", re.compile(r"0\.[2-9]"))
+        user.press("1×")
+
+        expect(user.page.locator("#slot-bar div").first).to_have_text(f"D {d}")
+        expect(user.node(3)).to_contain_text("got 2 votes")
+        for sentence in (
+            f"{a}: no reply in time.",
+            f"{b} and {c} vote for a replica",
+            f"{d} becomes a primary",
+        ):
+            expect(user.story).to_contain_text(sentence)
+        assert sorted(user.page.evaluate("[...seen]")) == ["fail", "gossip", "request", "vote"]
+
+        user.press("Start")
+        expect(user.node(0)).to_have_attribute("aria-label", re.compile(f"A {a} replica"))
+        user.show_all()
+        user.do(1, "Kill")
+        user.do(2, "Kill")
+        expect(user.reason).to_have_text("No failover: 1 of 3 primaries can vote, and 2 are needed.")
+        user.press("Reset")
+        expect(user.page.locator("#slot-bar div")).to_have_text([f"A {a}", f"B {b}", f"C {c}"])
+
+
+def test_a_partition_has_two_views_and_loses_writes(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path) as user:
+        a, d, owner = user.ports[0], user.ports[3], user.page.locator("#slot-bar div").first
+        user.page.get_by_role("switch").click()
+        user.press("Stop")
+        expect(user.page.locator("#more-reasons")).to_contain_text("The clock is stopped.")
+        user.do(0, "Cut off")
+        expect(user.node(0)).to_contain_text("cut off")
+        expect(user.type("SET b written")).to_contain_text("OK")
+        user.page.wait_for_function("() => document.querySelector('#acknowledged').textContent > 70")
+        user.press("4×")
+
+        expect(owner).to_have_text(f"D {d}")
+        user.select(0)
+        expect(user.reason).to_contain_text(f"{a} is cut off: it reaches 1 of 3 primaries")
+        expect(owner).to_have_text(f"A {a}")
+        user.select(1)
+        expect(owner).to_have_text(f"D {d}")
+
+        expect(user.story).to_contain_text(re.compile(r"\d+ acknowledged writes lost"))
+        expect(user.page.locator("#lost")).not_to_have_text("0")
+        user.press("Heal")
+        user.show_all()
+        expect(user.reason).to_contain_text("every primary has a replica in sync")
+        expect(user.type("GET b")).to_contain_text("(nil)")
+
+
+def test_slots_move_to_a_new_node_and_keys_stay_text(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path, "--requirepass", "s3cr3t") as user:
+        frames: list[str] = []
+        user.page.on("websocket", lambda socket: socket.on("framereceived", lambda data: frames.append(data)))
+        user.page.reload()
+        user.press("Add node")
+        expect(user.story).to_contain_text("serves clients")
+        item = user.type(f'MSET "{{b}}{MARKUP}" "{MARKUP}" {{b}}other 2')
+        expect(item).to_contain_text(f"{{b}}{MARKUP} is in slot 3300")
+        expect(item.locator("mark").first).to_have_text("b")
+
+        user.press("Move slots…")
+        user.press("Step by step")
+        for step in ("to migrate slot 3300", f"AUTH PASSWORD KEYS '{{b}}{MARKUP}'"):
+            user.press("Next step")
+            expect(user.story).to_contain_text(step)
+        expect(user.page.locator("#progress")).to_contain_text("1 of 2 keys")
+        expect(user.type(f'GET "{{b}}{MARKUP}"')).to_contain_text(re.compile(r"replies ASK.*\"<img src=x"))
+        expect(user.page.locator("#route text")).to_have_text(["1. ASK", "2. reply", "slot 3300"])
+        for step in ("KEYS '{b}other'", "the owner of slot 3300"):
+            user.press("Next step")
+            expect(user.story).to_contain_text(step)
+        expect(user.story).to_contain_text("1 slot moved")
+        expect(user.type("GET {b}other")).to_contain_text("replies MOVED")
+
+        user.press("Move slots…")
+        user.page.get_by_label("First slot").fill("0")
+        user.page.get_by_label("Last slot").fill("999")
+        user.page.locator("#move-to").select_option(index=3)
+        user.press("Move")
+        expect(user.story).to_contain_text(f"1000 slots moved from {user.ports[0]}")
+        expect(user.page.locator("#slot-bar div").first).to_have_attribute("title", re.compile("0–999: G"))
+
+        expect(user.type(f'SET "{MARKUP}" 1')).to_contain_text(f"{MARKUP} is in slot")
+        expect(user.type(f'"{MARKUP}"')).to_contain_text(f"unknown command '{MARKUP}'")
+        expect(user.type("CONFIG GET requirepass")).to_contain_text("(hidden)")
+        expect(user.page.locator("main img")).to_have_count(0)
+        assert frames
+        assert not any("s3cr3t" in frame for frame in frames)
+
+
+def test_sentinels_by_keyboard(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path, "--sentinels", "3") as user:
+        keyboard = user.page.keyboard
+        user.press("4×")
+        for _ in range(2):  # the button for light and dark, and the first node
+            keyboard.press("Tab")
+        keyboard.press("Enter")
+        expect(user.page.locator("#viewpoint")).to_contain_text(f"As {user.ports[0]} sees it")
+        for _ in range(6):  # the other nodes, and the first button for the selected one
+            keyboard.press("Tab")
+        expect(user.page.locator("#kill")).to_be_focused()
+        keyboard.press("Space")
+        expect(user.story).to_contain_text("is elected to lead the failover")
+        expect(user.page.locator(".node.primary:not(.absent)")).to_have_count(1)
+        expect(user.reason).to_have_text(f"The primary serves clients, but {user.ports[0]} is down.")
+
+
+def test_the_page_keeps_only_the_latest_events(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path, "--standalone") as user, connect(int(user.ports[0])) as control:
+        for last in (150, 300):
+            for number in range(last - 150, last):
+                control.call("FAULT", "REPLY", "ERROR", f"ERR number {number}", "COMMAND", "lolwut")
+            expect(user.story).to_contain_text(f"ERR number {last - 1}")
+        expect(user.story.locator("li")).to_have_count(200)
+
+
+@pytest.mark.real_server
+def test_a_real_cluster_is_read_only(browser: Browser, tmp_path: Path) -> None:
+    with running(*[REDIS_7_0] * 6, options=QUICK_TO_FAIL) as servers:
+        form(servers[:3], servers[3:])
+        words = ("status", f"localhost:{servers[0].port}", "--interval", "0.2")
+        nodes = {"nodes": [{"port": server.port} for server in servers]}
+        with with_page(tmp_path, *words) as (process, told), visiting(browser, told["web"], nodes) as user:
+            expect(user.reason).to_contain_text("every primary has a replica in sync")
+            expect(user.page.locator("#all-nodes")).to_be_hidden()
+            expect(user.type("{b}1")).to_contain_text("is in slot 3300")
+            servers[0].kill()
+            expect(user.story).to_contain_text(f"{servers[3].port} becomes a primary")
+            expect(user.story).to_contain_text(re.compile("votes? in epoch"))
+            expect(user.node(0)).to_contain_text("no answer, failed")
+            expect(user.page.locator(".node")).to_have_count(6)
+            process.signal(signal.SIGINT)
+            assert process.wait() == 0
+            expect(user.page.locator("#state")).to_have_text("disconnected")

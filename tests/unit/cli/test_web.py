@@ -1,0 +1,293 @@
+"""The server side of the live page, with a WebSocket client in place of a browser."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gc
+import json
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Callable
+from dataclasses import replace
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+from websockets.asyncio.client import ClientConnection, connect
+
+from pyredis_cluster import Cluster, SentinelGroup, virtual_time
+from pyredis_cluster.admin.address import Address
+from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.cli.web.console import located
+from pyredis_cluster.cli.web.page import live_page
+from pyredis_cluster.cli.web.show import Show
+from pyredis_cluster.cli.web.site import Site
+from pyredis_cluster.cli.web.visit import Visit
+from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
+from pyredis_cluster.testing.hosted import Hosted
+
+pytestmark = pytest.mark.slow
+
+PASSWORD = "s3cr3t"
+CONFIG = {"enable-fault-command": "yes", "requirepass": PASSWORD}
+UPGRADE = {
+    "Upgrade": "websocket",
+    "Connection": "Upgrade",
+    "Sec-WebSocket-Version": "13",
+    "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+}
+
+
+def site_of(servers: Hosted[Any]) -> Site:
+    return Site(
+        lambda _: Credentials(password=PASSWORD),
+        members=lambda: servers.nodes,
+        timeline=servers.surroundings.timeline,
+        clock=servers.clock,
+        add_node=getattr(servers, "add_node", None),
+    )
+
+
+class Page:
+    """Takes the place of the JavaScript."""
+
+    def __init__(self, socket: ClientConnection) -> None:
+        self._socket = socket
+        self.story: dict[int, str] = {}
+
+    async def _next(self, field: str) -> dict[str, Any]:
+        while True:
+            text = await self._socket.recv()
+            assert PASSWORD not in text
+            message = json.loads(text)
+            self.story |= {each["number"]: each["text"] for each in message.get("frame", {}).get("story", ())}
+            if field in message:
+                return dict(message)
+
+    async def send(self, text: str) -> Any:
+        """The result of a request, or its refusal."""
+        await self._socket.send(text)
+        answer = await self._next("id")
+        return answer.get("refusal", answer.get("result"))
+
+    async def ask(self, kind: str, **fields: object) -> Any:
+        return await self.send(json.dumps({"kind": kind, **fields}))
+
+    async def frame(self, holds: Callable[[dict[str, Any]], object] = bool) -> dict[str, Any]:
+        while not holds(frame := (await self._next("frame"))["frame"]):
+            pass
+        return dict(frame)
+
+
+@contextlib.asynccontextmanager
+async def opened(site: Site) -> AsyncIterator[Page]:
+    async with asyncio.timeout(30), live_page(site) as web:
+        origin: Any = f"http://{urlsplit(web).netloc}"
+        async with connect(f"ws{web.removeprefix('http')}socket", origin=origin, max_queue=1000) as socket:
+            yield Page(socket)
+
+
+async def status_of(web: str, path: str, **headers: str) -> int:
+    """The status of a GET request to the page's own server."""
+    address = urlsplit(web)
+    reader, writer = await asyncio.open_connection(address.hostname, address.port)
+    lines = [f"{name}: {value}" for name, value in ({"Host": address.netloc} | headers).items()]
+    writer.write("\r\n".join([f"GET {path} HTTP/1.1", *lines, "", ""]).encode())
+    with contextlib.closing(writer):
+        return int((await reader.readline()).split()[1])
+
+
+async def test_requests_need_the_secret_and_the_own_host_and_origin() -> None:
+    async with live_page(Site(lambda _: Credentials())) as web:
+        _, host, home, _, _ = urlsplit(web)
+        port, own = host.partition(":")[2], f"http://{host}"
+        assert host.startswith("127.0.0.1:")
+        assert await status_of(web, home) == await status_of(web, f"{home}main.js", Origin=own) == 200
+        assert await status_of(web, home, Host=f"localhost:{port}") == 200
+        assert await status_of(web, home.rstrip("/")) == 302
+        assert await status_of(web, f"{home}socket", Origin=own, **UPGRADE) == 101
+        assert await status_of(web, f"{home}../server.py") == 404
+        for path in ("/", "/main.js", "/socket", f"{home[:-2]}/", f"{home[:-1]}x/socket"):
+            assert await status_of(web, path, Origin=own, **UPGRADE) == 403
+        for path in (home, f"{home}socket"):
+            for other in (f"other.example:{port}", "127.0.0.1:1", "127.0.0.1", "null"):
+                assert await status_of(web, path, Host=other, Origin=f"http://{other}", **UPGRADE) == 403
+                assert await status_of(web, path, Origin=f"http://{other}", **UPGRADE) == 403
+        assert await status_of(web, f"{home}socket", **UPGRADE) == 403
+
+
+def test_without_the_option_no_web_server_is_imported() -> None:
+    modules = "pyredis_cluster.cli.commands, pyredis_cluster.cli.status, pyredis_cluster.cli.up.run"
+    program = f"import sys, {modules}, pyredis_cluster.cli.up.local; print(*sys.modules)"
+    loaded = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=True
+    ).stdout
+    assert "cli.up.local" in loaded
+    assert "websockets" not in loaded
+    assert "cli.web" not in loaded
+
+
+async def test_the_console_hides_passwords_and_names_its_limits() -> None:
+    async with Cluster(config=CONFIG) as cluster, opened(site_of(cluster)) as page:
+        a, b = (node.address for node in cluster.nodes[:2])
+        await page.frame()
+
+        async def typed(line: str) -> Any:
+            return await page.ask("console", node=a, line=line)
+
+        assert await typed("set {user:1}:name Ada") == {
+            "keys": [{"parts": ["{", "user:1", "}:name"], "slot": 10778}],
+            "hops": [[a, "MOVED"], [b, ""]],
+            "text": "OK",
+            "isError": False,
+        }
+        for line in ("CONFIG GET *", "config get MASTERAUTH", "ACL LIST", "ACL GETUSER default"):
+            assert "(hidden)" in (await typed(line))["text"]
+        for line in ("HELLO 3", "MULTI", "CONFIG GET requirepass"):
+            await typed(line)
+        assert "(hidden)" in (await typed("EXEC"))["text"]
+        cluster.nodes[0].faults.moved("127.0.0.1:1", times=1)
+        assert (await typed("GET b"))["hops"] == [[a, ""]]
+        assert "wrong number" in (await typed("EVAL"))["text"]
+        assert (await typed("EVAL x y z"))["keys"] == []
+        assert await typed('GET "') == "A quote is not closed."
+        assert (await typed("monitor")).startswith("MONITOR never ends")
+        cluster.nodes[0].kill()
+        assert (await typed("PING"))["text"].startswith("(error) NOREPLY Could not connect")
+
+
+@pytest.mark.parametrize(
+    ("key", "parts"),
+    [
+        (b"a{b}{c}", ["a{", "b", "}{c}"]),
+        (b"a{}{c}", ["", "a{}{c}", ""]),
+        (b"{{\xff}}", ["{", "{\\xff", "}}"]),
+    ],
+)
+def test_the_marked_part_of_a_key_is_the_hashed_one(key: bytes, parts: list[str]) -> None:
+    assert located(key)["parts"] == parts
+
+
+async def test_bad_requests_are_refused_with_their_cause() -> None:
+    async with Cluster(primaries=2, replicas_per_primary=0, config=CONFIG) as cluster:
+        a, b = (node.address for node in cluster.nodes)
+        async with opened(replace(site_of(cluster), keeps_data=True, note="Data stays.")) as page:
+            for text in ("{", "[]", '{"kind": ["act"]}'):
+                assert (await page.send(text)).startswith("A request is a JSON object")
+            for fields, refusal in (
+                ({"action": "reset"}, "This page has no action reset. Data stays."),
+                ({"action": "kill", "node": 7}, "There is no node at 7."),
+                ({"action": "move", "first": -1}, "A slot is a number from 0 to 16383."),
+                (
+                    {"action": "move", "first": 2, "last": 1, "to": b},
+                    "The first slot must not be above the last.",
+                ),
+                ({"action": "step", "first": 1, "to": a}, f"{a} has slot 1 already."),
+                ({"action": "partition", "nodes": [a, b]}, "Leave at least one node on the other side."),
+                (
+                    {"action": "remove", "node": a},
+                    f"{a} still has slots: move them to another primary first.",
+                ),
+                (
+                    {"action": "failover", "node": a},
+                    f"{a} replied: ERR You should send CLUSTER FAILOVER to a replica",
+                ),
+                ({"action": "pause", "node": a}, None),
+            ):
+                assert await page.ask("act", **fields) == refusal
+            assert (await page.ask("act", action="kill", node=b)).startswith("One server has to stay awake")
+            assert (await page.ask("speed", speed=1000)).startswith("The speed of the clock is one of")
+            assert (await page.ask("console", node="127.0.0.1:1", line="PING")).startswith("There is no node")
+
+
+async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None:
+    async with (
+        Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster,
+        opened(site_of(cluster)) as page,
+    ):
+        old = cluster.nodes[0].address
+        numbers = {node["name"]: node["number"] for node in (await page.frame())["nodes"]}
+        assert await page.ask("act", action="add", node=old) is None
+        await cluster.wait_ready()
+        new = cluster.nodes[3].address
+        assert await page.ask("act", action="failover", node=new) is None
+        await cluster.wait_ready()
+        assert await page.ask("act", action="remove", node=old) is None
+        frame = await page.frame(lambda _: f"{old} leaves the cluster." in page.story.values())
+        del numbers[old]
+        assert {node["name"]: node["number"] for node in frame["nodes"]} == {**numbers, new: 3}
+        assert not any("moved" in text for text in page.story.values())
+
+
+async def test_the_clock_stops_and_runs_faster() -> None:
+    async with Cluster(primaries=1, config=CONFIG) as cluster, opened(site_of(cluster)) as page:
+
+        async def passed_s(speed: float) -> float:
+            """The seconds that pass for the nodes during two frames, divided by the real ones."""
+            await page.ask("speed", speed=speed)
+            await page.frame(lambda frame: frame["speed"] == speed)
+            before = cluster.clock.time(), asyncio.get_running_loop().time()
+            await page.frame()
+            await page.frame()
+            return (cluster.clock.time() - before[0]) / (asyncio.get_running_loop().time() - before[1])
+
+        assert await passed_s(0) == 0
+        assert 0 < await passed_s(0.25) < 0.6
+        assert await passed_s(4) > 1.5
+
+
+async def test_faults_are_not_sent_to_sentinels() -> None:
+    async with SentinelGroup(replicas=0, config=CONFIG) as group, opened(site_of(group)) as page:
+        primary, sentinel = group.primary, group.sentinels[0]
+        assert (await page.ask("act", action="kill", node=primary.address)).startswith(
+            "One server has to stay"
+        )
+        assert await page.ask("act", action="kill", node=sentinel.address) is None
+        assert not sentinel.is_up
+
+
+async def test_a_polled_group_is_read_only() -> None:
+    async with SentinelGroup(replicas=1, config={"requirepass": PASSWORD}) as group:
+        seed = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
+        site = Site(lambda _: Credentials(password=PASSWORD), [seed], is_read_only=True, poll_s=0.05)
+        async with opened(site) as page:
+            frame = await page.frame(lambda frame: [each["state"] for each in frame["nodes"]] == ["up"] * 5)
+            assert frame["reasons"][0]["text"].endswith("with 1 replica in sync, watched by 3 sentinels.")
+            assert frame["allowed"] == []
+            for kind in ("console", "traffic", "act", "speed"):
+                refusal = await page.ask(kind, node=str(seed), line="PING", action="failover", on=True)
+                assert refusal.startswith("This page has no")
+
+
+def size_of(root: object, *, without: object) -> int:
+    """The bytes of all objects of the page and of `diagnosis` that `root` keeps, and of their containers."""
+    seen, rest, total = {id(without)}, [root], 0
+    while rest:
+        each = rest.pop()
+        module = type(each).__module__
+        is_own = module.startswith(("pyredis_cluster.cli.web", "pyredis_cluster.diagnosis"))
+        if id(each) not in seen and (
+            is_own or (module in ("builtins", "collections") and not callable(each))
+        ):
+            seen.add(id(each))
+            total += sys.getsizeof(each)
+            rest += gc.get_referents(each)
+    return total
+
+
+@virtual_time(limit_s=7200)
+async def test_memory_is_bounded_even_for_a_page_that_reads_nothing() -> None:
+    async with Cluster(primaries=1, replicas_per_primary=2, config=CONFIG) as cluster:
+        show = Show(site_of(cluster))
+        visit, sizes = Visit(show, None, lambda: None), []  # type: ignore[arg-type]
+        for _ in range(3):
+            for number in range(2 * ENTRIES_KEPT):
+                cluster.surroundings.timeline.note(cluster.nodes[0].address, f"has event {number}")
+                if number % 50 == 0:
+                    await asyncio.sleep(0.2)
+                    show.look(is_watched=True)
+                    visit.draw()
+            sizes.append(size_of(visit, without=show.site))
+        assert len(show.story.entries) == ENTRIES_KEPT
+        assert 50_000 < sizes[2] < 1.05 * sizes[0]
