@@ -19,7 +19,7 @@ DEFAULT_TIMEOUT_MS = 15_000
 CPU_LIMIT_S = 0.7
 # The slot of this key belongs to the last of three primaries.
 KEY = "key:{a}"
-MANUAL = Path(__file__).parents[2] / "docs/tasks/watching-a-failover.md"
+MANUAL = Path(__file__).parents[2] / "docs/internals/cluster.md"
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ def test_a_failover_at_the_default_node_timeout(world: SimulatedWorld) -> None:
 
 
 def test_the_manual_has_the_lines_and_times_of_a_failover(world: SimulatedWorld) -> None:
-    """The table in docs/tasks/watching-a-failover.md matches the log of a simulated failover.
+    """The table in docs/internals/cluster.md matches the log of a simulated failover.
 
     Times may differ by a second: pings and elections have random delays, and any node may be first.
     """
