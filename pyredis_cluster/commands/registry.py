@@ -6,22 +6,19 @@ Importing all of them would take a quarter of the time until a server answers, a
 
 from __future__ import annotations
 
-from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cache, cached_property
+from functools import cache
 from importlib import import_module
 from types import MappingProxyType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from pyredis_cluster.commands.index import MODULES
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.versions import with_additions
+from pyredis_cluster.execution.modules import Module, with_modules
 from pyredis_cluster.module_finder import modules_of
 from pyredis_cluster.version import DEFAULT, Version
-
-if TYPE_CHECKING:
-    from pyredis_cluster.execution.modules import Module
 
 T = TypeVar("T")
 
@@ -86,40 +83,9 @@ def commands_for(of: Version) -> Mapping[bytes, Command]:
     return COMMANDS if of <= DEFAULT else newer_commands(COMMANDS, of)
 
 
-class _ModuleCommands(Mapping[bytes, Command]):
-    """The commands of an optional module, whose handlers are imported when one of them is first needed."""
-
-    def __init__(self, module: type[Module], of: Version) -> None:
-        self._module, self._version = module, of
-        self._names = dict.fromkeys(module.names_in(of))
-
-    @cached_property
-    def _commands(self) -> Mapping[bytes, Command]:
-        groups = [each for each in self._module.declarations() if isinstance(each, Group)]
-        return with_additions({}, groups, self._version)
-
-    def __getitem__(self, name: bytes) -> Command:
-        if name not in self._names:
-            raise KeyError(name)
-        return self._commands[name]
-
-    def __contains__(self, name: object) -> bool:
-        return name in self._names
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self._names)
-
-    def __len__(self) -> int:
-        return len(self._names)
-
-
-@cache
-def commands_with(of: Version, modules: tuple[type[Module], ...]) -> Mapping[bytes, Command]:
+def commands_with(of: Version, modules: Iterable[type[Module]]) -> Mapping[bytes, Command]:
     """The commands of `commands_for`, and those of these optional modules."""
-    if not modules:
-        return commands_for(of)
-    tables: list[Any] = [_ModuleCommands(module, of) for module in modules]
-    return ChainMap(*tables, cast("Any", commands_for(of)))
+    return with_modules(commands_for(of), modules, of)
 
 
 def newer_commands(commands: Mapping[bytes, Command], of: Version) -> Mapping[bytes, Command]:

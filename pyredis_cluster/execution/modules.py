@@ -6,12 +6,15 @@ makes one instance, which holds the module's state. `tests/modules/toy.py` is a 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import ChainMap
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, ClassVar, TypeVar, cast
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar, cast
 
 from pyredis_cluster.execution.declarations.command import Command, CommandFlag
-from pyredis_cluster.execution.declarations.group import Additions
+from pyredis_cluster.execution.declarations.group import Additions, Group
+from pyredis_cluster.execution.declarations.versions import commands_as_of, with_additions
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoaders, ModuleValue
 from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.protocol.reply import Reply
@@ -26,6 +29,15 @@ if TYPE_CHECKING:
 
 
 _M = TypeVar("_M", bound="Module")
+
+
+class Auxiliary(NamedTuple):
+    """State of a module in RDB data. It is written before the keys, whichever place it is marked for."""
+
+    name: str
+    version: int
+    fields: Sequence[Field]
+    is_after_keys: bool = False
 
 
 class Module:
@@ -44,9 +56,8 @@ class Module:
     options: ClassVar[str] = ""
     """`version` is shown by MODULE LIST and HELLO, and with `options` by INFO."""
     directives: ClassVar[Declarations] = []
-    auxiliary_name: ClassVar[str] = ""
-    auxiliary_version: ClassVar[int] = 0
-    """The name and version of the module's auxiliary data in RDB files, as in `ModuleValue`."""
+    auxiliary_names: ClassVar[tuple[str, ...]] = ()
+    """The names of the module's auxiliary data in RDB files, as in `ModuleValue`."""
     listens: bool = False
     """Whether `key_changed` and `database_replaced` are called. That slows down every write."""
     others: Modules
@@ -81,12 +92,12 @@ class Module:
         """The module's types, each with a function that makes a value of its fields or raises ValueError."""
         return {}
 
-    def auxiliary_fields(self) -> Sequence[Field]:
-        """The state that RDB data holds apart from the keys. Without fields, nothing is written."""
+    def auxiliary_data(self) -> Iterable[Auxiliary]:
+        """The state that RDB data holds apart from the keys."""
         return ()
 
-    def load_auxiliary(self, fields: Fields) -> None:
-        """Take over what `auxiliary_fields` returned, before the keys are loaded. Raises ValueError."""
+    def load_auxiliary(self, name: str, fields: Fields) -> None:
+        """Take over a part of what `auxiliary_data` returned. Raises ValueError."""
 
     def restoring_requests(self) -> list[list[bytes]]:
         """The requests that make the state apart from the keys again, for an AOF or a test's snapshot."""
@@ -122,6 +133,41 @@ class ModuleCommands(Additions):
         super()._store(replace(command, flags=flags, docs=docs, module_categories=self._categories))
 
 
+class _Table(Mapping[bytes, Command]):
+    """The commands of an optional module, whose handlers are imported when one of them is first needed."""
+
+    def __init__(self, module: type[Module], of: Version) -> None:
+        self._module, self._version = module, of
+        self._names = dict.fromkeys(module.names_in(of))
+
+    @cached_property
+    def _commands(self) -> Mapping[bytes, Command]:
+        groups = [each for each in self._module.declarations() if isinstance(each, Group)]
+        return commands_as_of(with_additions({}, groups, self._version), self._version)
+
+    def __getitem__(self, name: bytes) -> Command:
+        if name not in self._names:
+            raise KeyError(name)
+        return self._commands[name]
+
+    def __contains__(self, name: object) -> bool:
+        return name in self._names
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._names)
+
+    def __len__(self) -> int:
+        return len(self._names)
+
+
+def with_modules(
+    commands: Mapping[bytes, Command], optional: Iterable[type[Module]], of: Version
+) -> Mapping[bytes, Command]:
+    """`commands` together with those that these optional modules have in version `of`."""
+    tables: list[Any] = [_Table(module, of) for module in optional]
+    return ChainMap(*tables, cast("Any", commands)) if tables else commands
+
+
 class Modules:
     """The modules of one server. It gives the keyspace their loaders, and passes its changes on to them."""
 
@@ -135,12 +181,17 @@ class Modules:
         self.loaded = {kind.name: kind(config, keyspace) for kind in kinds}
         self._keyspace = keyspace
         self._listener_changed = listener_changed
+        self._held: list[Callable[[], None]] | None = None
         modules = self.loaded.values()
         for each in modules:
             each.others = self
         keyspace.limits.module_loaders = ModuleLoaders(
             _ValueLoaders(modules),
-            {each.auxiliary_name: each.load_auxiliary for each in modules if each.auxiliary_name},
+            {
+                name: partial(self._load_auxiliary, each, name)
+                for each in modules
+                for name in each.auxiliary_names
+            },
         )
         self.update_listeners()
 
@@ -149,6 +200,27 @@ class Modules:
         self._listeners = [each for each in self.loaded.values() if each.listens]
         self._keyspace.listener = self if self._listeners else None
         self._listener_changed()
+
+    def hold_auxiliary(self) -> None:
+        """Keep auxiliary data aside from now on, while a data set is loaded beside the current one."""
+        self._held = []
+
+    def end_holding(self, *, is_swapped: bool) -> None:
+        """Drop the data that was kept aside, or let it replace the modules' state. Raises ValueError."""
+        held, self._held = self._held or [], None
+        if is_swapped:
+            for db in self._keyspace.databases:
+                self.database_flushed(db)
+            for load in held:
+                load()
+            for db in self._keyspace.databases:
+                self.database_replaced(db)
+
+    def _load_auxiliary(self, module: Module, name: str, fields: Fields) -> None:
+        if self._held is None:
+            module.load_auxiliary(name, fields)
+        else:
+            self._held.append(partial(module.load_auxiliary, name, fields.rest()))
 
     def advice_for(self, command: bytes, of: Version) -> str:
         """How to turn on the module that has this unknown command. Empty for other commands."""
@@ -187,11 +259,8 @@ class Modules:
         """The encoded auxiliary data of all modules that have any."""
         from pyredis_cluster.persistence.rdb.modules import encode_auxiliary
 
-        return [
-            encode_auxiliary(each.auxiliary_name, each.auxiliary_version, fields, compress)
-            for each in self.loaded.values()
-            if (fields := each.auxiliary_fields())
-        ]
+        parts = [part for each in self.loaded.values() for part in each.auxiliary_data()]
+        return [encode_auxiliary(*part, compress=compress) for part in parts]
 
     def key_changed(self, db: Database, key: bytes) -> None:
         """Tell the listening modules that a key has changed."""

@@ -27,7 +27,7 @@ from pyredis_cluster.execution.declarations.versions import commands_as_of
 from pyredis_cluster.execution.memory.eviction import Eviction
 from pyredis_cluster.execution.messages.monitors import Monitors
 from pyredis_cluster.execution.messages.pubsub import PubSub
-from pyredis_cluster.execution.modules import Modules
+from pyredis_cluster.execution.modules import Modules, with_modules
 from pyredis_cluster.execution.monitoring.latency import LatencyMonitor
 from pyredis_cluster.execution.monitoring.metrics import Metrics
 from pyredis_cluster.execution.monitoring.slowlog import SlowLog
@@ -145,9 +145,9 @@ class ServerState:
         )
         self.commands = commands
         """The declarations from which `table`, the commands of this server's version, is derived."""
-        self.table = CommandTable(
-            commands if self.version == DEFAULT else commands_as_of(commands, self.version)
-        )
+        commands = commands if self.version == DEFAULT else commands_as_of(commands, self.version)
+        optional_modules = () if config.is_sentinel else config.optional_modules
+        self.table = CommandTable(with_modules(commands, optional_modules, self.version))
         self.refusals = refusals_of(self.version)
         self.propagation = Propagation(self.keyspace)
         self.blocking = Blocking(self)
@@ -249,7 +249,7 @@ class ServerState:
         self.eviction = Eviction(self)
         self.valkey = _valkey_state(self)
         """None unless this server emulates Valkey."""
-        modules = () if config.is_sentinel else (*modules_of(self.version), *config.optional_modules)
+        modules = () if config.is_sentinel else (*modules_of(self.version), *optional_modules)
         self.modules = Modules(modules, config, self.keyspace, self.observers_changed)
         follow_configuration(self)
         if config.flag("maint-notifications"):

@@ -426,6 +426,12 @@ class Database:
 
     def clear(self) -> int:
         """Delete all keys of this database and return their number. O(1), apart from freeing the memory."""
+        if self.keyspace.listener is not None:
+            self.keyspace.listener.database_flushed(self)
+        return self.renew()
+
+    def renew(self) -> int:
+        """Like `clear`, but modules keep what they have apart from the keys, such as indexes."""
         count = len(self.values)
         if self.keyspace.ledger is not None:
             self.keyspace.ledger.forget_all(self)
@@ -441,8 +447,6 @@ class Database:
         self.sizes, self.measured_lengths = {}, {}
         self.size_counts = None
         self._scan_index = None
-        if self.keyspace.listener is not None:
-            self.keyspace.listener.database_flushed(self)
         self._replaced()
         return count
 

@@ -180,11 +180,11 @@ class TimedDatabase(Database):
         self.note_use(self._last_used)
         return len(self.due_ms)
 
-    def clear(self) -> int:
+    def renew(self) -> int:
         """Delete all keys of this database and return their number."""
         self.field_deadlines = []
         self.due_ms = {}
-        return super().clear()
+        return super().renew()
 
     def swap_contents(self, other: Database) -> None:
         """Exchange all keys with another database."""

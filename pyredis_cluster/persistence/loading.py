@@ -115,7 +115,7 @@ class KeyspaceSink:
         # methods of `Database`, which update that index.
         self._is_filled = bool(self._database.values)
         if not self._is_filled:
-            self._database.clear()
+            self._database.renew()
         self._values = self._database.values
         self._split_at = self.keys_loaded + SPLIT_AT
         self._slot_keys = self._database.slot_keys

@@ -6,11 +6,11 @@ import asyncio
 import random
 import signal
 from collections import ChainMap
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from pyredis_cluster.commands.registry import commands_for, commands_with
+from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.monitoring.metrics import SAMPLE_INTERVAL_MS
 from pyredis_cluster.execution.server_state import ServerState
@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.faults.replies import Faults
     from pyredis_cluster.execution.interfaces.host import Timer
     from pyredis_cluster.execution.interfaces.migration import Migration, Outcome
+    from pyredis_cluster.server.cluster.asking import Asking
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
     from pyredis_cluster.server.faults.network import FaultyNetwork
@@ -131,6 +132,7 @@ class Server:
         self.sentinel: SentinelDriver | None = None
         self._programs = programs
         self.migrations: Migrations | None = None
+        self._asking: Asking | None = None
         self.shows_logo = False
         self.supervised_by = "no"
         """The supervisor of the process, as INFO names it."""
@@ -413,6 +415,18 @@ class Server:
             self.migrations = Migrations(self)
         return self.migrations.begin(request, done)
 
+    def ask_nodes(
+        self, node_ids: Sequence[str], request: list[bytes], done: Callable[[list[object]], None]
+    ) -> None:
+        """Send a request to nodes of the cluster, and later call `done` with their replies."""
+        assert self.cluster is not None
+        if self._asking is None:
+            # Imported here, because only commands of modules need it.
+            from pyredis_cluster.server.cluster.asking import Asking
+
+            self._asking = Asking(self, self.cluster)
+        self._asking.ask(node_ids, request, done)
+
     def pause_cron(self, on: bool) -> None:
         """Pause the periodic tasks; with `on` false, resume them."""
         self.cron.is_paused = on
@@ -505,6 +519,8 @@ class Server:
         self.replication_roles.release()
         if self.migrations is not None:
             self.migrations.release()
+        if self._asking is not None:
+            self._asking.release()
         if self.slot_migrations is not None:
             self.slot_migrations.release()
         self.loading.abort()
@@ -541,11 +557,11 @@ def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
 
 def _commands_of(config: Config) -> Mapping[bytes, Command]:
     """The command table for this configuration. Rarely used commands are only imported if needed."""
+    commands = commands_for(config.version)
     if config.is_sentinel:
         from pyredis_cluster.commands.sentinel.table import sentinel_commands
 
-        return sentinel_commands(commands_for(config.version), config.version)
-    commands = commands_with(config.version, config.optional_modules)
+        return sentinel_commands(commands, config.version)
     if config.flag("maint-notifications"):
         from pyredis_cluster.commands.clients.maintenance import maintenance
         from pyredis_cluster.execution.declarations.versions import with_additions

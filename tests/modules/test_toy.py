@@ -19,7 +19,7 @@ from tests.modules import toy
 from tests.support.inloop import peer, refused_start, serving, until
 from tests.support.inprocess import Harness
 
-WITH_TOY = {"redis_version": "8.6", "enable_debug_command": "yes"}
+WITH_TOY = {"redis_version": "8.6", "modules": "none", "enable_debug_command": "yes"}
 
 
 def forget_what_versions_have():

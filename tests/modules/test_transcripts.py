@@ -20,4 +20,7 @@ def port():
 
 @pytest.mark.parametrize("name", SECTIONS)
 def test_replies(name, port):
+    for word, library in (("GEOSHAPE", "shapely"), ("PHONETIC dm:", "metaphone")):
+        if any(word in line for line in SECTIONS[name]):
+            pytest.importorskip(library)
     assert played(SECTIONS[name], port) == SECTIONS[name]

@@ -8,7 +8,7 @@ from pyredis_cluster.config.directive import yes_no
 from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.declarations.command import READONLY, WRITE
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, RW, UPDATE, KeyRange
-from pyredis_cluster.execution.modules import Module, ModuleCommands
+from pyredis_cluster.execution.modules import Auxiliary, Module, ModuleCommands
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
 from pyredis_cluster.protocol.reply import OK
 
@@ -56,7 +56,7 @@ class Toy(Module):
     name = "toy"
     since = SINCE
     directives: ClassVar = [yes_no("toy-ignores-case", False, "Count words in lower case.", since=SINCE)]
-    auxiliary_name = "toy-motto"
+    auxiliary_names = ("toy-motto",)
     listens = True
 
     def __init__(self, config, keyspace):
@@ -72,10 +72,10 @@ class Toy(Module):
     def value_loaders(self):
         return {Tally: Tally.load}
 
-    def auxiliary_fields(self):
-        return [self.motto, 0.5] if self.motto else []
+    def auxiliary_data(self):
+        return [Auxiliary("toy-motto", 0, [self.motto, 0.5])] if self.motto else []
 
-    def load_auxiliary(self, fields):
+    def load_auxiliary(self, name, fields):
         self.motto, _ = fields.string(), fields.double()
 
     def key_changed(self, db, key):

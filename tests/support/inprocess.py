@@ -20,7 +20,7 @@ from typing import Any
 
 import hiredis
 
-from pyredis_cluster.commands.registry import commands_with
+from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.execution.interfaces.connection import Connection
 from pyredis_cluster.execution.interfaces.host import Log, Timer
@@ -267,7 +267,7 @@ class Harness:
         self.clock = ManualClock()
         self.host = FakeHost(self.clock)
         self.state = ServerState(
-            commands_with(config.version, config.optional_modules),
+            commands_for(config.version),
             config,
             self.host,
             self.clock,

@@ -127,6 +127,12 @@ def may_read_all_keys(selector: Selector) -> bool:
     return selector.all_keys or bool(selector.key_patterns.get(b"*", 0) & READ)
 
 
+def may_read_prefix(selector: Selector, prefix: bytes) -> bool:
+    """Whether the selector allows reading every key that begins with `prefix`."""
+    readable = [pattern for pattern, access in selector.key_patterns.items() if access & READ]
+    return selector.all_keys or any(each.endswith(b"*") and compile_glob(each)(prefix) for each in readable)
+
+
 def quick_check(catalog: Catalog, selectors: list[Selector], entry: Entry) -> Check:
     """Make a function that checks the requests of one command quickly, for `Session.execute`.
 

@@ -16,6 +16,7 @@ from pyredis_cluster.execution.acl.permissions import (
     Denial,
     find_denial,
     may_read_all_keys,
+    may_read_prefix,
     quick_check,
 )
 from pyredis_cluster.execution.acl.selector import Selector
@@ -243,6 +244,10 @@ class User:
             may_read_all_keys(each) and find_denial(self._catalog, [each], command, argv, database) is None
             for each in self.selectors
         )
+
+    def may_read_prefix(self, prefix: bytes) -> bool:
+        """Whether one selector allows reading every key that begins with `prefix`."""
+        return any(may_read_prefix(each, prefix) for each in self.selectors)
 
     def quick_check(self, entry: Entry) -> Check:
         """Make a fast check of this user's permissions for requests of the command `entry`.

@@ -43,6 +43,9 @@ class Cluster(Protocol):
     def is_replica(self) -> bool:
         """Whether this node is a replica."""
 
+    def primaries(self) -> list[str] | None:
+        """The sorted ids of the primaries, except failed ones without slots. None if a slot has no owner."""
+
     def redirection(
         self,
         session: Session,

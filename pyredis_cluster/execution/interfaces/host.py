@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from pyredis_cluster.moved import keep_old_names
@@ -78,6 +78,14 @@ class Host(Protocol):
 
         Returns the outcome if they come at once. Otherwise returns None, and calls `done` with the outcome
         before this server continues.
+        """
+
+    def ask_nodes(
+        self, node_ids: Sequence[str], request: list[bytes], done: Callable[[list[object]], None]
+    ) -> None:
+        """Send a request to nodes of the cluster, and later call `done` with their replies.
+
+        The reply of a node that cannot be reached is a CommandError.
         """
 
     def shutdown(self, *, save: bool | None, now: bool, force: bool) -> bool:

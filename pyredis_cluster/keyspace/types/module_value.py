@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import ClassVar, NamedTuple, TypeVar
 
@@ -23,7 +24,7 @@ class Fields:
     """The fields of one value in RDB data. Methods raise ValueError if the next is of another kind."""
 
     def __init__(self, fields: Sequence[Field], version: int) -> None:
-        self._rest = iter(fields)
+        self._rest = deque(fields)
         self.version = version
         """The `rdb_version` of the server that wrote the fields."""
 
@@ -39,13 +40,24 @@ class Fields:
         """Take a string."""
         return self._take(bytes)
 
+    def rest(self) -> Fields:
+        """Take all fields that are left."""
+        rest = Fields(self._rest, self.version)
+        self._rest.clear()
+        return rest
+
+    @property
+    def is_at_end(self) -> bool:
+        """Whether all fields were taken."""
+        return not self._rest
+
     def check_end(self) -> None:
         """Raise ValueError if fields are left."""
-        if next(self._rest, None) is not None:
+        if self._rest:
             raise ValueError("too many fields")
 
     def _take(self, kind: type[_F]) -> _F:
-        field = next(self._rest, None)
+        field = self._rest.popleft() if self._rest else None
         if not isinstance(field, kind):
             raise ValueError("a field is missing, or is of the wrong kind")
         return field

@@ -65,9 +65,12 @@ def encode_module_value(value: ModuleValue, compress: bool) -> Iterator[bytes]:
     yield _END
 
 
-def encode_auxiliary(name: str, version: int, fields: Iterable[Field], compress: bool) -> bytes:
-    """Encode the auxiliary data of a module, for its place before the keys."""
-    encoded = [_encode_field(field, compress) for field in (opcodes.MODULE_AUX_BEFORE_RDB, *fields)]
+def encode_auxiliary(
+    name: str, version: int, fields: Iterable[Field], is_after_keys: bool, *, compress: bool
+) -> bytes:
+    """Encode the auxiliary data of a module."""
+    place = opcodes.MODULE_AUX_BEFORE_RDB + is_after_keys
+    encoded = [_encode_field(field, compress) for field in (place, *fields)]
     return b"".join((bytes((opcodes.OPCODE_MODULE_AUX,)), _encode_id(name, version), *encoded, _END))
 
 

@@ -128,7 +128,7 @@ class Debugging(Receiver):
             # Free the copied data now. Otherwise it would stay until the next garbage collection, because the
             # copy contains reference cycles.
             for db in self._state.keyspace.databases:
-                db.clear()
+                db.renew()
         self._wire.close()
 
     # Methods that the running script calls, through its engine and console

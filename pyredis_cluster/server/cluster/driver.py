@@ -24,7 +24,7 @@ from pyredis_cluster.cluster.topology import links
 from pyredis_cluster.execution.interfaces.cluster import Cluster
 from pyredis_cluster.protocol.errors import CROSS_SLOT, CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.protocol.slots import ServedSlots
+from pyredis_cluster.protocol.slots import SLOT_COUNT, ServedSlots
 from pyredis_cluster.server.cluster.advertised_addresses import advertised_addresses
 from pyredis_cluster.server.cluster.bus import Bus
 from pyredis_cluster.server.cluster.effects import carry_out, redirect_blocked
@@ -341,6 +341,15 @@ class ClusterDriver(Cluster):
     @property
     def my_shard_id(self) -> str:
         return self.core.my_shard_id
+
+    def primaries(self) -> list[str] | None:
+        """The sorted ids of the primaries, except failed ones without slots. None if a slot has no owner."""
+        known = [node for node in self._cluster.nodes.values() if node.is_primary and not node.in_handshake]
+        if sum(node.slot_count for node in known) < SLOT_COUNT:
+            return None
+        return sorted(
+            node.node_id for node in known if node.slot_count or not (node.is_failed or node.is_suspected)
+        )
 
     @property
     def internal_secret(self) -> bytes:

@@ -135,6 +135,7 @@ class IncomingData:
             else:
                 _free(self._fresh)
                 self._fresh = None
+                self._server.state.modules.end_holding(is_swapped=False)
 
     def cut(self) -> bool:
         """Handle a lost connection during a diskless load: load the data received so far, and fail the sync.
@@ -241,6 +242,7 @@ class IncomingData:
         fresh.is_lfu = keyspace.is_lfu
         self._fresh = fresh
         self._is_loading = True
+        server.state.modules.hold_auxiliary()
 
         def loaded(error: Exception | None) -> None:
             self._fresh = None
@@ -249,6 +251,7 @@ class IncomingData:
                 self._log_failure(from_disk=False)
                 server.log.notice("MASTER <-> REPLICA sync: Discarding temporary DB in background")
                 _free(fresh)
+                server.state.modules.end_holding(is_swapped=False)
                 self._done(None)
                 return
             self._make_way()
@@ -256,7 +259,14 @@ class IncomingData:
             self._swap(fresh)
             server.log.notice("MASTER <-> REPLICA sync: Discarding old DB in background")
             _free(fresh)
-            self._loaded()
+            try:
+                server.state.modules.end_holding(is_swapped=True)
+            except ValueError as fault:
+                server.log.warning(f"Invalid data of a module: {fault}")
+                self._log_failure(from_disk=False)
+                self._done(None)
+            else:
+                self._loaded()
 
         server.loading.begin(
             data,

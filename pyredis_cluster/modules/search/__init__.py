@@ -1,0 +1,103 @@
+"""Search: indexes of hashes and JSON documents, and queries on them.
+
+The facts come from the documentation and from the replies of the binary 2.10.5. `docs/internals/search.md`
+describes the parts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, ClassVar
+
+from pyredis_cluster.execution.modules import Auxiliary, Module
+from pyredis_cluster.modules.search.settings import DIRECTIVES, REDIS_8
+from pyredis_cluster.version import has
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.config.directive import Declarations
+    from pyredis_cluster.keyspace.database import Database
+    from pyredis_cluster.keyspace.keyspace import Keyspace
+    from pyredis_cluster.keyspace.types.module_value import Fields, ModuleValue
+    from pyredis_cluster.modules.search.catalog import Catalog
+
+
+class Search(Module):
+    """The module in one server. Its state is in `catalog`, which is imported and made at the first use."""
+
+    name = option = "search"
+    since = REDIS_8
+    file = "redisearch.so"
+    version = 21005
+    options = "handle-io-errors"
+    directives: ClassVar[Declarations] = DIRECTIVES
+    auxiliary_names = ("ft_index0", "scdtype00")
+    command_names = """
+        FT.CREATE FT.ALTER FT.DROPINDEX FT.DROP FT.INFO FT._LIST FT.ALIASADD FT.ALIASDEL FT.ALIASUPDATE
+        FT._CREATEIFNX FT._ALTERIFNX FT._DROPINDEXIFX FT._DROPIFX FT._ALIASADDIFNX FT._ALIASDELIFX
+        FT.SEARCH FT.AGGREGATE FT.HYBRID@8.4.0 FT.CURSOR FT.EXPLAIN FT.EXPLAINCLI FT.PROFILE FT.TAGVALS
+        FT.SYNUPDATE FT.SYNDUMP FT.DICTADD FT.DICTDEL FT.DICTDUMP FT.SPELLCHECK
+        FT.SUGADD FT.SUGDEL FT.SUGGET FT.SUGLEN FT.CONFIG _FT.SHARD
+        FT.GET FT.MGET FT.ADD FT.SAFEADD FT.DEL FT.SYNADD FT.DEBUG
+    """
+
+    def __init__(self, config: Config, keyspace: Keyspace) -> None:
+        super().__init__(config, keyspace)
+        if has(config.version, REDIS_8):  # From then on, the module has the version of the server.
+            self.version = 10_000 * config.version[0] + 100 * config.version[1]
+        self._is_used = False
+
+    @cached_property
+    def catalog(self) -> Catalog:
+        """The indexes, dictionaries, cursors and settings."""
+        from pyredis_cluster.modules.search.catalog import Catalog
+
+        self._is_used = True
+        return Catalog(self)
+
+    @staticmethod
+    def declarations() -> Iterable[object]:
+        from pyredis_cluster.modules.search.commands import (  # noqa: F401
+            configuration,
+            declaring,
+            indexes,
+            information,
+            queries,
+            suggestions,
+            vocabulary,
+        )
+
+        return [declaring.commands]
+
+    def value_loaders(self) -> Mapping[type[ModuleValue], Callable[[Fields], ModuleValue]]:
+        from pyredis_cluster.modules.search.suggestions import Suggestions
+
+        return {Suggestions: Suggestions.load}
+
+    def auxiliary_data(self) -> Iterable[Auxiliary]:
+        return self.catalog.auxiliary_data() if self._is_used else ()
+
+    def load_auxiliary(self, name: str, fields: Fields) -> None:
+        self.catalog.load_auxiliary(name, fields)
+
+    def restoring_requests(self) -> list[list[bytes]]:
+        return self.catalog.restoring_requests() if self._is_used else []
+
+    def clearing_requests(self) -> list[list[bytes]]:
+        return self.catalog.settings.clearing_requests() if self._is_used else []
+
+    def key_changed(self, db: Database, key: bytes) -> None:
+        if db.index == 0:
+            self.catalog.key_changed(key)
+
+    def database_flushed(self, db: Database) -> None:
+        if db.index == 0:
+            self.catalog.clear()
+
+    def database_replaced(self, db: Database) -> None:
+        if db.index == 0:
+            self.catalog.rebuild()
+
+
+MODULE = Search

@@ -1,0 +1,1 @@
+"""The content of an index, and how it follows the keys."""

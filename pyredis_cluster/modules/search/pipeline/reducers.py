@@ -1,0 +1,135 @@
+"""The functions of REDUCE, each of which makes one value of the rows of a group."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cmp_to_key
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.modules.search.arguments import Arguments
+from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, number_of, plain
+from pyredis_cluster.protocol.errors import CommandError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.system import Random
+
+_LARGEST_SAMPLE: Final = 1000
+Reduce = Callable[[Sequence[Row], "Random"], Value]
+
+
+@dataclass(frozen=True, slots=True)
+class Reducer:
+    """A function with its arguments, and the properties that it reads."""
+
+    reduce: Reduce
+    properties: tuple[bytes, ...] = ()
+
+
+def _deviation(numbers: list[float]) -> float:
+    if len(numbers) < 2:
+        return 0.0
+    mean = sum(numbers) / len(numbers)
+    return math.sqrt(sum([(each - mean) * (each - mean) for each in numbers]) / (len(numbers) - 1))
+
+
+_OF_NUMBERS: Final[dict[bytes, Callable[[list[float]], float]]] = {
+    b"SUM": lambda numbers: sum(numbers, 0.0),
+    b"AVG": lambda numbers: sum(numbers) / len(numbers) if numbers else 0.0,
+    b"MIN": lambda numbers: min(numbers, default=0.0),
+    b"MAX": lambda numbers: max(numbers, default=0.0),
+    b"STDDEV": _deviation,
+}
+_OTHERS: Final = (
+    b"COUNT_DISTINCT",
+    b"COUNT_DISTINCTISH",
+    b"TOLIST",
+    b"QUANTILE",
+    b"FIRST_VALUE",
+    b"RANDOM_SAMPLE",
+)
+
+
+def parse_reducer(name: bytes, words: Sequence[bytes]) -> Reducer:
+    """The reducer with this name and these arguments. Raises CommandError."""
+    function, rest = name.upper(), Arguments(words)
+    if function == b"COUNT":
+        if words:
+            raise CommandError("Count accepts 0 values only")
+        return Reducer(lambda rows, _: float(len(rows)))
+    if function not in _OF_NUMBERS and function not in _OTHERS:
+        raise CommandError(b"No such reducer: " + name)
+    if not words:
+        raise CommandError(b"Missing arguments for " + name)
+    source = rest.take(name).removeprefix(b"@")
+    reducer = (
+        _first_value(source, rest)
+        if function == b"FIRST_VALUE"
+        else Reducer(_of_one(function, source, rest), (source,))
+    )
+    if rest:
+        raise CommandError(
+            b"Unknown argument `%b` at position %d for %b" % (rest.peek(), rest.position, name)
+        )
+    return reducer
+
+
+def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
+    if function in _OF_NUMBERS:
+        return lambda rows, _: _OF_NUMBERS[function](_numbers(rows, source))
+    if function == b"TOLIST":
+        return lambda rows, _: _distinct(rows, source)
+    if function == b"QUANTILE":
+        share = rest.number(function)
+        if not 0 <= share <= 1:
+            raise CommandError("Percentage must be between 0.0 and 1.0")
+        if rest:
+            rest.integer(b"<resolution>", 1)
+        return lambda rows, _: _quantile(sorted(_numbers(rows, source)), share)
+    if function == b"RANDOM_SAMPLE":
+        size = rest.integer(b"<sample size>")
+        if size > _LARGEST_SAMPLE:
+            raise CommandError("Sample size too large")
+        return lambda rows, random: _sample(_values(rows, source), size, random)
+    return lambda rows, _: float(len(_distinct(rows, source)))
+
+
+def _first_value(source: bytes, rest: Arguments) -> Reducer:
+    if not rest.accept(b"BY"):
+        return Reducer(lambda rows, _: rows[0].get(source), (source,))
+    by = rest.take(b"FIRST_VALUE").removeprefix(b"@")
+    sign = -1 if rest.keyword((b"ASC", b"DESC")) == b"DESC" else 1
+
+    @cmp_to_key
+    def order(first: Row, second: Row) -> int:
+        return sign * compare(first[by], second[by])
+
+    def reduce(rows: Sequence[Row], _: Random) -> Value:
+        return min([row for row in rows if row.get(by) is not None], key=order, default=rows[0]).get(source)
+
+    return Reducer(reduce, (source, by))
+
+
+def _values(rows: Sequence[Row], source: bytes) -> list[Value]:
+    return [row[source] for row in rows if plain(row.get(source)) is not None]
+
+
+def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
+    return [number for number in map(number_of, _values(rows, source)) if number is not None]
+
+
+def _distinct(rows: Sequence[Row], source: bytes) -> list[Value]:
+    return list({identity_of(value): value for value in _values(rows, source)}.values())
+
+
+def _quantile(ordered: list[float], share: float) -> float:
+    return ordered[max(math.ceil(share * len(ordered)) - 1, 0)] if ordered else 0.0
+
+
+def _sample(values: list[Value], size: int, random: Random) -> list[Value]:
+    sample = values[:size]
+    for seen, value in enumerate(values[size:], size + 1):
+        if (place := random.randrange(seen)) < size:
+            sample[place] = value
+    return sample

@@ -1,0 +1,111 @@
+"""FT.AGGREGATE: its options, the rows of one shard, and the steps that work on those of all."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.modules.search.arguments import Arguments
+from pyredis_cluster.modules.search.index.index import Index
+from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS
+from pyredis_cluster.modules.search.pipeline.steps import Run, sorted_rows
+from pyredis_cluster.modules.search.pipeline.values import Row, reply_of
+from pyredis_cluster.modules.search.requests.options import Found, Query
+from pyredis_cluster.modules.search.requests.planning import STEPS, Plan
+from pyredis_cluster.modules.search.requests.replies import Part, results_map
+from pyredis_cluster.modules.search.settings import Settings
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.reply import Reply
+
+if TYPE_CHECKING:
+    from pyredis_cluster.system import Random
+
+SCORE: Final = b"__score"
+_ROWS_OF_A_READ: Final = 1000
+
+
+class AggregateRequest:
+    """The arguments of FT.AGGREGATE after the index. Raises CommandError."""
+
+    def __init__(self, words: Sequence[bytes], settings: Settings) -> None:
+        self.query = Query(words[0], settings[b"DEFAULT_DIALECT"])
+        self.plan = Plan(settings)
+        self.settings = settings
+        self._adds_scores = False
+        self.read_count: int | None = None
+        """With a cursor: the rows of each reply."""
+        self.idle_ms = settings[b"CURSOR_MAX_IDLE"]
+        rest = Arguments(words[1:])
+        while rest:
+            if option := rest.keyword(STEPS):
+                self.plan.take(option, rest)
+            elif rest.accept(b"ADDSCORES"):
+                self._adds_scores = True
+            elif rest.accept(b"WITHCURSOR"):
+                self._take_cursor(rest)
+            elif option := rest.keyword((b"RETURN", b"HIGHLIGHT", b"SUMMARIZE", b"WITHSCORES")):
+                raise CommandError(b"%b is not supported on FT.AGGREGATE" % option)
+            else:
+                self.query.take_option(rest)
+
+    def _take_cursor(self, rest: Arguments) -> None:
+        self.read_count = _ROWS_OF_A_READ
+        while option := rest.keyword((b"COUNT", b"MAXIDLE")):
+            if option == b"COUNT":
+                self.read_count = rest.integer(option, 1)
+            else:
+                self.idle_ms = min(rest.integer(option, 1), self.idle_ms)
+
+    def run(self, index: Index) -> tuple[Part, Found]:
+        """The rows of one index, before any step."""
+        found = Found(index, self.query)
+        numbers = list(found.numbers) if found.nearest else sorted(found.numbers)
+        rows = list(self.plan.rows(found, self.query, numbers, [SCORE] * self._adds_scores))
+        if self._adds_scores:
+            for row, score in zip(rows, found.scorer.scores(numbers).values(), strict=True):
+                row[SCORE] = score
+        return Part(len(rows), rows, found.nearest, found.warnings), found
+
+
+class Aggregation:
+    """The rows of an aggregation that have not been sent yet."""
+
+    def __init__(self, request: AggregateRequest, parts: Sequence[Part], random: Random) -> None:
+        rows = [row for part in parts for row in part.rows]
+        nearest = next(filter(None, [part.nearest for part in parts]), None)
+        if nearest and len(parts) > 1:
+            rows = sorted_rows(rows, [(nearest[0], False)])[: nearest[1]]
+        self.request = request
+        self._parts = [part._replace(rows=[]) for part in parts]
+        self._run = Run(rows, request.plan.steps, random)
+        self.is_over = False
+
+    def reply(self, resp: int) -> Reply:
+        """The reply with the next rows: all of them, or as many as a cursor reads. Raises CommandError."""
+        count, is_redis_8 = self.request.read_count, self.request.settings.is_redis_8
+        self.is_over = True
+        rows: list[Row] = list(islice(self._run, 1))
+        total = self._run.total
+        try:
+            for row in islice(self._run, None if count is None else count - 1):
+                rows.append(row)  # The rows before an error are kept.
+        except CommandError as error:
+            if is_redis_8:  # Before that, an error after the first row only ends the reply.
+                raise
+            self._parts[0].warnings.append(error.message)
+        self.is_over = count is None or len(rows) < count
+        self._run.total = 0
+        total = max(total, len(rows)) if is_redis_8 else total
+        if b"NOCONTENT" in self.request.query.flags:
+            entries: list[dict[bytes, Reply]] = [{} for _ in rows]
+        else:
+            entries = [{b"extra_attributes": shown(row)} for row in rows]
+        if resp == 2:
+            return [total, *[value for entry in entries for value in entry.values()]]
+        return results_map(total, entries, self._parts, expands=self.request.query.expands)
+
+
+def shown(row: Row) -> dict[bytes, Reply]:
+    """A row as it is sent."""
+    return {name: reply_of(value) for name, value in row.items() if name != MATCHED_TERMS}

@@ -1,0 +1,191 @@
+"""FT.HYBRID: a text query and a vector query, whose rankings are combined.
+
+No binary with this command could be had. It follows the documentation and the replies that clients expect.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.modules.search.arguments import Arguments, integer_in, unsupported
+from pyredis_cluster.modules.search.index.index import Index
+from pyredis_cluster.modules.search.pipeline.steps import Run
+from pyredis_cluster.modules.search.pipeline.values import Row
+from pyredis_cluster.modules.search.query import nodes
+from pyredis_cluster.modules.search.requests.aggregating import SCORE, shown
+from pyredis_cluster.modules.search.requests.loading import KEY
+from pyredis_cluster.modules.search.requests.options import Found, Query
+from pyredis_cluster.modules.search.requests.planning import STEPS, Plan
+from pyredis_cluster.modules.search.requests.replies import Part, named, status
+from pyredis_cluster.modules.search.settings import Settings
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.numbers import float_of_any_size
+from pyredis_cluster.protocol.reply import Reply
+
+if TYPE_CHECKING:
+    from pyredis_cluster.system import Random
+
+_YIELD: Final = b"YIELD_SCORE_AS"
+_DISTANCE: Final = b"\0distance"
+_OPTIONS: Final = {
+    b"KNN": (b"K", b"EF_RUNTIME", b"SHARD_K_RATIO", _YIELD),
+    b"RANGE": (b"RADIUS", b"EPSILON", _YIELD),
+    b"RRF": (b"CONSTANT", b"WINDOW", _YIELD),
+    b"LINEAR": (b"ALPHA", b"BETA", b"WINDOW", _YIELD),
+}
+_DEFAULTS: Final = {b"K": 10, b"WINDOW": 20, b"CONSTANT": 60, b"ALPHA": 0.3, b"BETA": 0.7}
+_TEXT, _VECTOR, _COMBINED = range(3)
+
+
+class HybridRequest:
+    """The arguments of FT.HYBRID after the index. Raises CommandError."""
+
+    def __init__(self, words: Sequence[bytes], settings: Settings) -> None:
+        rest = Arguments(words)
+        self._numbers: dict[bytes, float] = dict(_DEFAULTS)
+        self._aliases: dict[int, bytes] = {}
+        """The names under which rows get the text's score, the vector's, and the combined one."""
+        self._filter: bytes | None = None
+        self._is_linear = False
+        self._plan = Plan(settings)
+        self.query = Query(_after(b"SEARCH", rest), 2)
+        while option := rest.keyword((b"SCORER", _YIELD)):
+            if option == _YIELD:
+                self._aliases[_TEXT] = rest.take(option)
+            else:
+                self.query.scorer = rest.take(option)
+        self._field, self._vector = _after(b"VSIM", rest).removeprefix(b"@"), rest.take(b"VSIM")
+        self._take_vector_options(rest)
+        self._take_rest(rest)
+        self._plan.arrangement()
+
+    def _take_vector_options(self, rest: Arguments) -> None:
+        while option := rest.keyword((b"KNN", b"RANGE", b"FILTER", b"POLICY", b"BATCH_SIZE", _YIELD)):
+            if option == b"FILTER":
+                self._filter = (
+                    (rest.counted(option) or [b"*"])[0] if rest.peek().isdigit() else rest.take(option)
+                )
+            elif option in _OPTIONS:
+                self._take_pairs(option, rest, _VECTOR)
+            elif option == _YIELD:
+                self._aliases[_VECTOR] = rest.take(option)
+            else:  # The search is exact, whatever the policy.
+                rest.take(option)
+
+    def _take_rest(self, rest: Arguments) -> None:
+        if rest.accept(b"COMBINE"):
+            method = rest.keyword((b"RRF", b"LINEAR"))
+            if not method:
+                raise CommandError("COMBINE must be followed by RRF or LINEAR")
+            self._is_linear = method == b"LINEAR"
+            self._take_pairs(method, rest, _COMBINED)
+        while rest:
+            if option := rest.keyword(STEPS):
+                self._plan.take(option, rest)
+            elif rest.accept(_YIELD):
+                self._aliases[_COMBINED] = rest.take(_YIELD)
+            elif option := rest.keyword((b"WITHCURSOR", b"EXPLAINSCORE")):
+                raise unsupported(f"{option.decode()} of FT.HYBRID")
+            elif not rest.accept(b"NOSORT"):
+                self.query.take_option(rest)
+
+    def _take_pairs(self, method: bytes, rest: Arguments, score: int) -> None:
+        pairs = Arguments(rest.counted(method))
+        while pairs:
+            name = pairs.keyword(_OPTIONS[method])
+            if not name:
+                raise CommandError(b"Unknown argument `%b` in %b" % (pairs.peek(), method))
+            value = pairs.take(name)
+            if name == _YIELD:
+                self._aliases[score] = value
+            elif name in (b"K", b"WINDOW", b"EF_RUNTIME"):
+                self._numbers[name] = integer_in(value, name, 1)
+            elif (number := float_of_any_size(value)) is None or number < 0:
+                raise CommandError(b"Invalid %b value" % name)
+            else:
+                self._numbers[name] = number
+        if method == b"RANGE" and b"RADIUS" not in self._numbers:
+            raise CommandError("Missing required argument RADIUS")
+
+    def run(self, index: Index) -> Part:
+        """The best documents of one index by each query: which query, the key, the score, and the row."""
+        window = int(self._numbers[b"WINDOW"])
+        by_text, by_vector = Found(index, self.query), Found(index, self.query, self._vector_tree(index))
+        text_scores = by_text.scorer.scores(sorted(by_text.numbers))
+        distances = by_vector.distances.pop(_DISTANCE)
+        metric = index.definition.fields[self._field].vector.metric  # type: ignore[union-attr]
+        vector_scores = {
+            number: _similarity(distances[number], metric) for number in sorted(by_vector.numbers)
+        }
+        rows, given = [], [KEY, SCORE, *self._aliases.values()]
+        for side, found, scores in ((_TEXT, by_text, text_scores), (_VECTOR, by_vector, vector_scores)):
+            best = heapq.nlargest(window, scores, key=scores.__getitem__)
+            for number, row in zip(best, self._plan.rows(found, self.query, best, given), strict=True):
+                rows.append([side, index.documents[number].key, scores[number], row])
+        return Part(len(rows), rows, None, by_text.warnings)
+
+    def _vector_tree(self, index: Index) -> nodes.Node:
+        field, name = index.definition.fields.get(self._field), self._vector.removeprefix(b"$")
+        if field is None or field.name not in index.tables or field.vector is None:
+            raise CommandError(b"Expected a VECTOR field `%b`" % self._field)
+        if name == self._vector or name not in self.query.parameters:
+            raise CommandError("Invalid vector argument, expected a parameter name starting with $")
+        similar = nodes.Similar(self._field, name, self.query.parameters[name], alias=_DISTANCE)
+        among = [replace(self.query, text=self._filter).tree(index)] if self._filter else []
+        if b"RADIUS" in self._numbers:
+            similar.radius = self._numbers[b"RADIUS"]
+            return nodes.Intersection(children=[similar, *among])
+        similar.count, similar.children = int(self._numbers[b"K"]), among
+        return similar
+
+    def reply(self, parts: Sequence[Part], random: Random, duration_ms: float) -> Reply:
+        """The reply for the results of all shards."""
+        combined: dict[bytes, float] = {}
+        rows: dict[bytes, Row] = {}
+        for side, weight in ((_TEXT, self._numbers[b"ALPHA"]), (_VECTOR, self._numbers[b"BETA"])):
+            ranked = sorted(
+                [each for part in parts for each in part.rows if each[0] == side], key=lambda each: -each[2]
+            )
+            is_knn = side == _VECTOR and b"RADIUS" not in self._numbers
+            count = min(self._numbers[b"WINDOW"], self._numbers[b"K" if is_knn else b"WINDOW"])
+            for rank, (_, key, score, row) in enumerate(ranked[: int(count)], 1):
+                share = weight * score if self._is_linear else 1 / (self._numbers[b"CONSTANT"] + rank)
+                combined[key] = combined.get(key, 0.0) + share
+                rows[key] = rows.get(key, row) | (
+                    {self._aliases[side]: score} if side in self._aliases else {}
+                )
+        names = [SCORE, *([self._aliases[_COMBINED]] if _COMBINED in self._aliases else ())]
+        ranking = sorted(combined, key=lambda key: -combined[key])
+        fused = [{KEY: key, **dict.fromkeys(names, combined[key]), **rows[key]} for key in ranking]
+        results = list(map(self._shown, Run(fused, self._plan.steps, random)))
+        warnings = status(sorted({warning for part in parts for warning in part.warnings}))
+        return named(
+            {
+                "total_results": len(fused),
+                "results": results,
+                "warnings": warnings,
+                "execution_time": duration_ms,
+            }
+        )
+
+    def _shown(self, row: Row) -> dict[bytes, Reply]:
+        """With a LOAD, a row has its key and its score only if they are loaded."""
+        plan = self._plan
+        hidden = {KEY, SCORE} - {each.name for each in plan.wanted} if plan.wanted or plan.loads_all else ()
+        return shown({name: value for name, value in row.items() if name not in hidden})
+
+
+def _after(keyword: bytes, rest: Arguments) -> bytes:
+    if not rest.accept(keyword):
+        raise CommandError(b"%b argument is required" % keyword)
+    return rest.take(keyword)
+
+
+def _similarity(distance: float, metric: bytes) -> float:
+    """A distance as a score, which is 1 for equal vectors."""
+    if metric == b"L2":
+        return 1 / (1 + distance)
+    return 1 - distance / 2 if metric == b"COSINE" else (1 + distance) / 2

@@ -1,0 +1,153 @@
+"""Reads the steps of an aggregation, and decides which fields the shards must load for them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from pyredis_cluster.modules.search.arguments import Arguments, bad
+from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS, parse_expression
+from pyredis_cluster.modules.search.pipeline.reducers import parse_reducer
+from pyredis_cluster.modules.search.pipeline.steps import Apply, Arrange, Filter, Group, Step
+from pyredis_cluster.modules.search.pipeline.values import Row
+from pyredis_cluster.modules.search.query.scoring import terms_that_found
+from pyredis_cluster.modules.search.requests.loading import Loader, Wanted, wanted_in
+from pyredis_cluster.modules.search.requests.options import Found, Query, take_limit
+from pyredis_cluster.modules.search.schema.definition import Field
+from pyredis_cluster.modules.search.settings import Settings
+from pyredis_cluster.protocol.errors import CommandError
+
+STEPS: Final = (b"LOAD", b"APPLY", b"FILTER", b"GROUPBY", b"SORTBY", b"LIMIT")
+MAX_STEPS: Final = 200
+
+
+class Plan:
+    """The fields to load and the steps. Methods raise CommandError."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self.wanted: list[Wanted] = []
+        self.loads_all = False
+        self.steps: list[Step] = []
+
+    def take(self, option: bytes, rest: Arguments) -> None:
+        """Take what follows one of the `STEPS`."""
+        if len(self.steps) > MAX_STEPS:
+            raise CommandError(f"An aggregation is limited to {MAX_STEPS} steps")
+        match option:
+            case b"LOAD" if any(isinstance(step, Group) for step in self.steps):
+                raise CommandError("LOAD cannot be applied after projectors or reducers")
+            case b"LOAD" if rest.accept(b"*"):
+                self.loads_all = True
+            case b"LOAD":
+                self.wanted += wanted_in(rest.counted(option), "LOAD")
+            case b"APPLY":
+                text = rest.take(option)
+                name = rest.take(b"AS") if rest.accept(b"AS") else text
+                self.steps.append(Apply(parse_expression(text, self._settings.is_redis_8), name))
+            case b"FILTER":
+                self.steps.append(Filter(parse_expression(rest.take(option), self._settings.is_redis_8)))
+            case b"GROUPBY":
+                self.steps.append(_group(rest))
+            case b"SORTBY":
+                _take_order(self.arrangement(), rest)
+            case b"LIMIT":
+                step = self.arrangement()
+                step.offset, step.limit = take_limit(rest, self._settings, b"MAXAGGREGATERESULTS")
+
+    def arrangement(self) -> Arrange:
+        """The step that SORTBY and LIMIT share. There is one between two GROUPBY, where first needed."""
+        for step in reversed(self.steps):
+            if isinstance(step, Group):
+                break
+            if isinstance(step, Arrange):
+                return step
+        self.steps.append(step := Arrange())
+        return step
+
+    def rows(
+        self, found: Found, query: Query, numbers: Iterable[int], given: Collection[bytes] = ()
+    ) -> Iterator[Row]:
+        """The row of each document, with all that the steps read. The caller adds the `given` ones."""
+        index, loader = found.index, Loader(found, query)
+        needed = self._needed(index.definition.fields, {*found.distances, *given})
+        fields = [index.definition.fields[name] for name in needed if name != MATCHED_TERMS]
+        sortable = [field.name for field in fields if b"SORTABLE" in field.flags]
+        wanted = self.wanted + [
+            Wanted(field.name, field.name) for field in fields if field.name not in sortable
+        ]
+        for number in numbers:
+            row = loader.distances(number) | (loader.whole(number) if self.loads_all else {})
+            row |= loader.chosen(number, wanted) if wanted else {}
+            sortables = index.documents[number].sortables
+            row |= {name: sortables[name] for name in sortable if name in sortables and name not in row}
+            if MATCHED_TERMS in needed:
+                row[MATCHED_TERMS] = [match.term for match in terms_that_found(found.match, number)]
+            yield row
+
+    def _needed(self, fields: dict[bytes, Field], given: set[bytes]) -> list[bytes]:
+        """The fields of the schema that steps read without a LOAD. Unknown properties are an error."""
+        known, needed = given | {each.name for each in self.wanted}, []
+        for step in self.steps:
+            for name, error, needs_sortable in _read_by(step):
+                if name in known:
+                    continue
+                is_loadable = name in fields and (
+                    self.loads_all
+                    or self._settings.is_redis_8
+                    or not needs_sortable
+                    or b"SORTABLE" in fields[name].flags
+                )
+                if not is_loadable and name != MATCHED_TERMS:
+                    raise CommandError(error % name)
+                known.add(name)
+                needed.append(name)
+            if isinstance(step, Apply):
+                known.add(step.name)
+            elif isinstance(step, Group):
+                known, fields = {*step.keys, *step.reducers}, {}
+        return needed
+
+
+def _read_by(step: Step) -> list[tuple[bytes, bytes, bool]]:
+    """Each property that a step reads, the error if it is unknown, and whether it must be SORTABLE."""
+    match step:
+        case Group(keys, reducers):
+            reduced = [name for reducer in reducers.values() for name in reducer.properties]
+            return [(name, b"No such property `%b`", False) for name in keys] + [
+                (name, b"Property `%b` not present in document or pipeline", False) for name in reduced
+            ]
+        case Arrange(keys):
+            return [(name, b"Property `%b` not loaded nor in schema", False) for name, _ in keys]
+    return [(name, b"Property `%b` not loaded nor in pipeline", True) for name in step.expression.properties]
+
+
+def _group(rest: Arguments) -> Group:
+    keys = rest.counted(b"GROUPBY")
+    for key in keys:
+        if not key.startswith(b"@"):
+            raise bad(b"GROUPBY", b"Unknown property `%b`. Did you mean `@%b`?" % (key, key))
+    step = Group([key[1:] for key in keys])
+    while rest.accept(b"REDUCE"):
+        function = rest.take(b"REDUCE")
+        words = rest.counted(function)
+        generated = b"__generated_alias" + function + b",".join([word.lstrip(b"@") for word in words])
+        name = rest.take(b"AS") if rest.accept(b"AS") else generated.lower()
+        if name in step.keys or name in step.reducers:
+            raise CommandError(b"Property `%b` specified more than once" % name)
+        step.reducers[name] = parse_reducer(function, words)
+    return step
+
+
+def _take_order(step: Arrange, rest: Arguments) -> None:
+    if step.keys:
+        raise CommandError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+    for word in rest.counted(b"SORTBY"):
+        if word.startswith(b"@"):
+            step.keys.append((word[1:], False))
+        elif word.upper() in (b"ASC", b"DESC") and step.keys:
+            step.keys[-1] = step.keys[-1][0], word.upper() == b"DESC"
+        else:
+            raise CommandError(b"MISSING ASC or DESC after sort field (%b)" % word)
+    if rest.accept(b"MAX"):
+        step.limit = rest.integer(b"MAX") or None

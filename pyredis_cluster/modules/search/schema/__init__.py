@@ -1,0 +1,1 @@
+"""What an index is made of: its definition, as FT.CREATE and as RDB data state it."""

@@ -1,0 +1,1 @@
+"""Natural language: words, their stems and sounds, and excerpts."""
