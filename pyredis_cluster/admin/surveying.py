@@ -37,7 +37,8 @@ def belief_of(node: Node, now_ms: int = 0) -> Belief:
         node.config_epoch,
         bits_of(ranges_of(node.slots)),
         doubt_in(node.flags),
-        max(now_ms - node.ping_sent_ms, 1) if node.ping_sent_ms else 0,
+        # Valkey 9.1 may wait long before it pings a node whose link it has lost.
+        max(now_ms - node.ping_sent_ms, 1) if node.ping_sent_ms else int(not node.is_linked),
         "nofailover" not in node.flags,
         node.address.bus_port,
     )

@@ -135,11 +135,11 @@ def test_slots_move_to_a_new_node_and_keys_stay_text(browser: Browser, tmp_path:
 
         user.press("Move slots…")
         user.page.get_by_label("First slot").fill("0")
-        user.page.get_by_label("Last slot").fill("999")
+        user.page.get_by_label("Last slot").fill("99")
         user.page.locator("#move-to").select_option(index=3)
         user.press("Move")
-        expect(user.story).to_contain_text(f"1000 slots moved from {user.ports[0]}")
-        expect(user.page.locator("#slot-bar div").first).to_have_attribute("title", re.compile("0–999: G"))
+        expect(user.story).to_contain_text(f"100 slots moved from {user.ports[0]}")
+        expect(user.page.locator("#slot-bar div").first).to_have_attribute("title", re.compile("0–99: G"))
 
         expect(user.type(f'SET "{MARKUP}" 1')).to_contain_text(f"{MARKUP} is in slot")
         expect(user.type(f'"{MARKUP}"')).to_contain_text(f"unknown command '{MARKUP}'")

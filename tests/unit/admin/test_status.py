@@ -230,6 +230,14 @@ def test_nodes_that_go_away_are_seen_from_others() -> None:
         observer.look()
 
 
+@pytest.mark.parametrize(("link", "code"), [("connected", "not-asked"), ("disconnected", "no-majority")])
+def test_a_node_that_does_not_answer_is_missing_if_the_others_have_lost_it(link: str, code: str) -> None:
+    replies = node_replies(("master", "myself,slave"))
+    replies["CLUSTER NODES"] = (LINES % ("master", "myself,slave")).replace("connected", link, 1).encode()
+    replies["INFO"] = b"role:slave\r\nmaster_link_status:up\r\n"
+    assert Observer(Nodes(at_7001=replies).dial, address(7001)).look().reason.code == code
+
+
 def test_a_node_that_refuses_config_is_asked_only_once() -> None:
     refused = ReplyError("127.0.0.1:7000", "NOPERM no permissions to run the 'config|get' command")
     nodes = Nodes(at_7000={**node_replies(("myself,master", "slave")), "CONFIG": refused})

@@ -220,6 +220,23 @@ async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None
         assert not any("moved" in text for text in page.story.values())
 
 
+async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> None:
+    async with Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster:
+        own = list(cluster.nodes)
+        async with opened(replace(site_of(cluster), members=lambda: own, timeline=None, poll_s=0.05)) as page:
+
+            def states(frame: dict[str, Any]) -> list[str]:
+                return [node["state"] for node in frame["nodes"] if node["name"] == other.address]
+
+            other = await cluster.add_node()
+            await page.frame(lambda frame: states(frame) == ["up"])
+            assert "runs in another process" in await page.ask("act", action="kill", node=other.address)
+            other.kill()
+            await page.frame(lambda frame: states(frame) == ["unreachable"])
+            assert await page.ask("act", action="remove", node=other.address) is None
+            await page.frame(lambda frame: not states(frame))
+
+
 async def test_the_clock_stops_and_runs_faster() -> None:
     async with Cluster(primaries=1, config=CONFIG) as cluster, opened(site_of(cluster)) as page:
 
