@@ -19,6 +19,8 @@ class Application:
     """Whether the application runs a second time, with a cluster."""
     cluster_errors: frozenset[str] | None = None
     """The rules of the errors that the cluster check must find; None if it runs without that check."""
+    needs_modules: bool = False
+    """Whether the application needs JSON and Search. It then runs on Redis 8."""
 
 
 @dataclass(frozen=True)
@@ -79,6 +81,11 @@ PROJECTS = (
             Application("Spring Data Redis", f"{_JAVA} WithSpringStreams", in_cluster=True),
         ),
     ),
+    _python("llama-index", "LlamaIndex", needs_modules=True),
+    _python("langgraph", "LangGraph", needs_modules=True, in_cluster=True),
+    _python("langchain", "langchain-redis", needs_modules=True, in_cluster=True),
+    _python("redisvl", "RedisVL", needs_modules=True, in_cluster=True),
+    _python("redis-om", "redis-om", needs_modules=True),
     _python("celery", "Celery", cluster_errors=frozenset({"cross_slot", "transaction"})),
     _node("bullmq", "BullMQ", _BULLMQ_WITHOUT_TAG, in_cluster=True, cluster_errors=frozenset()),
     _python("rq", "RQ", cluster_errors=frozenset({"cross_slot", "transaction"})),

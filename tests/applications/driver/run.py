@@ -55,7 +55,8 @@ class Run(Parts):
                 self._part(
                     f"the cluster check of {application.name}", partial(self._checked, application, home)
                 )
-            if application.in_cluster:
+            # The real Search that is available cannot search a whole cluster.
+            if application.in_cluster and not (application.needs_modules and self._real_server):
                 self._part(f"{application.name} in a cluster", partial(self._in_cluster, application, home))
 
     def _build(self, project: Project, home: Path) -> str:
@@ -69,8 +70,18 @@ class Run(Parts):
 
     def _on_server(self, application: Application, home: Path) -> str:
         program = OURS if self._real_server is None else (self._real_server,)
+        program = (*program, *self._module_options(application))
         with place(1) as (port, directory), standalone(port, directory, program):
             return self._application(application, home, [port])
+
+    def _module_options(self, application: Application) -> list[str]:
+        """The options that give a server the modules, if the application needs them."""
+        if not application.needs_modules:
+            return []
+        if self._real_server is None:
+            return ["--redis-version", "8.2"]
+        files = sorted(Path(os.environ["PYREDIS_TEST_MODULES"]).glob("*.so"))
+        return [word for path in files for word in ("--loadmodule", str(path))]
 
     def _checked(self, application: Application, home: Path) -> str:
         """Run the application on one server with the cluster check, and compare the rules of its errors."""
@@ -94,11 +105,11 @@ class Run(Parts):
         return f"errors {sorted(errors)}, warnings {sorted(warnings)}"
 
     def _in_cluster(self, application: Application, home: Path) -> str:
-        with self._cluster() as ports:
+        with self._cluster(application) as ports:
             return self._application(application, home, ports)
 
     @contextlib.contextmanager
-    def _cluster(self) -> Iterator[list[int]]:
+    def _cluster(self, application: Application) -> Iterator[list[int]]:
         """Start a cluster for the with-block, and give the ports of its primaries."""
         if self._real_server is not None:
             with (
@@ -107,7 +118,7 @@ class Run(Parts):
             ):
                 yield [*stage.ports[:_PRIMARIES]]
             return
-        options = ["--primaries", f"{_PRIMARIES}", "--replicas", "0"]
+        options = ["--primaries", f"{_PRIMARIES}", "--replicas", "0", *self._module_options(application)]
         with place(_PRIMARIES) as (port, directory), up([*options, "--port", f"{port}"], directory):
             yield [*range(port, port + _PRIMARIES)]
 

@@ -1,4 +1,4 @@
-"""Functions for all Python applications: starting worker processes, and waiting for their results."""
+"""What the Python applications share: worker processes, waiting for results, and texts to search."""
 
 from __future__ import annotations
 
@@ -10,12 +10,34 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TypeVar
+from typing import Any, TypeVar
 
 LIMIT_S = 30.0
 
+DIMENSIONS = 64
+ARTICLES = [
+    ("cats chase mice", "pets", 2020),
+    ("dogs chase cats", "pets", 2021),
+    ("rockets reach orbit", "space", 2022),
+    ("moons orbit planets", "space", 2023),
+]
+
 Value = TypeVar("Value")
+
+
+def embedding(text: str) -> list[float]:
+    """Stands in for a model: it counts words, so texts with the same words are near each other."""
+    places = [zlib.crc32(word.encode()) % DIMENSIONS for word in text.split()]
+    return [float(places.count(place)) for place in range(DIMENSIONS)]
+
+
+def client_for(addresses: list[str]) -> Any:
+    """A client of redis-py for one server, or for the cluster with these primaries."""
+    from redis import Redis, RedisCluster
+
+    return (Redis if len(addresses) == 1 else RedisCluster).from_url(f"redis://{addresses[0]}")
 
 
 def wait_for(value: Callable[[], Value], what: str) -> Value:
