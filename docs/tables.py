@@ -21,6 +21,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import SECTIONS, names_of
 from pyredis_cluster.execution.declarations.command import Command
+from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.version import DEFAULT, RELEASES, Version, is_valkey
 
 T = TypeVar("T")
@@ -33,6 +34,7 @@ Every command and subcommand of Redis 7.2, and whether it is here, followed by
 [emulated version](../tasks/choosing-a-version.md). Two commands that open-source servers lack exist only if a
 directive enables them: [`FAULT`](faults.md) and
 [`CLIENT MAINT_NOTIFICATIONS`](../tasks/maintenance-notifications.md)."""
+_ABOUT_MODULES = "The directive `modules` turns these on. As Redis 8, all are on by default."
 _ABOUT_DIRECTIVES = """\
 Every directive of redis.conf 7.2 may be in the file and on the command line, and `CONFIG GET` shows it.
 Other versions take [only their own directives](../tasks/choosing-a-version.md#configuration). A directive
@@ -147,7 +149,15 @@ def command_page() -> str:
         (_shown(name), redis, valkey, each.docs.summary) for name, each, redis, valkey in _newer(supported)
     )
     pages += ["## Newer than 7.2", table(("command", "Redis", "Valkey", "meaning"), newer)]
+    pages += ["## Optional modules", _ABOUT_MODULES, table(("module", "commands"), _module_commands())]
     return "\n\n".join(pages) + "\n"
+
+
+def _module_commands() -> Iterator[tuple[str, str]]:
+    newest = max(of for of in RELEASES if not is_valkey(of))
+    for module in optional_modules():
+        names = ", ".join(_shown(name.decode()) for name in sorted(module.names_in(newest)))
+        yield f"[`{module.option}`]({module.option}.md)", names
 
 
 def _title(group: str) -> str:
@@ -166,6 +176,12 @@ def configuration() -> str:
         (f"`{name}`", redis, valkey, _change(each), _effect(each), each.summary)
         for name, each, redis, valkey in _newer(names_of)
     )
+    of_modules = (
+        (f"`{each.name}`", module.option, each.since or "", _change(each), _effect(each), each.summary)
+        for module in optional_modules()
+        for each in module.directives
+        if isinstance(each, Directive)
+    )
     ours = [each for each in others if not each.since]
     pages = [
         _MADE,
@@ -179,6 +195,9 @@ def configuration() -> str:
         "These exist from the given [version](../tasks/choosing-a-version.md) on, with its defaults."
         " Others refuse them.",
         table(("directive", "Redis", "Valkey", "set", "here", "meaning"), newer),
+        "## Of optional modules",
+        "These exist while their module is on, from the given version of Redis on.",
+        table(("directive", "module", "Redis", "set", "here", "meaning"), of_modules),
         "## Of this server alone",
         _directives(ours),
         "## Lines of the file only",
@@ -188,7 +207,7 @@ def configuration() -> str:
                 ("`include path`", "acts"),
                 ("`rename-command name new-name`", "acts"),
                 ("`user name rule …`", "acts"),
-                ("`loadmodule path`", "refused"),
+                ("`loadmodule path`", "acts for the files of the optional modules; others are refused"),
             ),
         ),
         "## sentinel.conf",

@@ -27,6 +27,7 @@ DOCUMENTS = (
     "docs/tasks/maintenance-notifications.md",
     "docs/tasks/recipes.md",
     "docs/reference/vector-sets.md",
+    "docs/reference/json.md",
     "docs/tasks/replaying-a-failed-test.md",
     "docs/tasks/sentinel.md",
     "docs/reference/valkey.md",

@@ -76,8 +76,9 @@ def _value(digest: int, value: Value, expires: bool) -> int:
             for part in item:
                 digest = _chain(digest, part)
     elif isinstance(value, ModuleValue):
-        sequences = (_bytes(reduce(_chain, parts, 0)) for parts in value.digest_parts())
-        digest = _add(digest, _bytes(reduce(_add, sequences, 0)))
+        if (all_parts := value.digest_parts()) is not None:
+            sequences = (_bytes(reduce(_chain, parts, 0)) for parts in all_parts)
+            digest = _add(digest, _bytes(reduce(_add, sequences, 0)))
     else:
         raise TypeError(f"no digest of {value.type_name!r}")
     return _add(digest, b"!!expire!!") if expires else digest

@@ -161,7 +161,8 @@ def test_hashes_whose_fields_no_longer_expire_are_not_counted():
 
 @pytest.mark.parametrize("version", [{"redis_version": "8.6"}, {"valkey_version": "9.1"}])
 def test_the_benchmark_names_every_command(version):
-    assert not uncovered({name.decode().lower() for name in Harness(**version).run("COMMAND LIST")})
+    names = Harness(**version, modules="none").run("COMMAND LIST")
+    assert not uncovered({name.decode().lower() for name in names})
 
 
 def test_the_memory_of_many_clients_is_known_within_a_second():

@@ -1,4 +1,4 @@
-"""Random documents, paths and commands get the replies of the real module, and cause the same events."""
+"""Random documents, paths and commands get the replies of the real module."""
 
 import json
 import os
@@ -10,11 +10,12 @@ from pyredis_cluster import Server
 from tests.modules.recorded import Talk, notation, real_modules
 
 ROUNDS = int(os.environ.get("PYREDIS_TEST_ROUNDS", "300"))
+READS = ["GET", "MGET", "RESP", "TYPE", "OBJKEYS", "OBJLEN", "STRLEN", "ARRLEN", "ARRINDEX"]
 NAMES = ["a", "b", "c"]
 SCALARS = [0, 1, -2, 500, 2**63 - 1, 1.0, -2.5, 1e-5, 1e300, "", "a", "é\n", True, False, None]
 OPERANDS = ["@", "@.a", "@.b", "@[0]", "@.*", "$.a", "1", "1.0", "-2", '"a"', "''", "true", "null"]
 COMMANDS = """
-    SET path value|SET path value NX|SET path value XX|MERGE path value|MSET path value key path value
+    SET path value|SET path value NX|SET path value XX|MERGE path value|MSET path value other $ value
     DEL path|CLEAR path|GET path|GET INDENT - NEWLINE n SPACE s path|MGET other path|RESP path|TYPE path
     OBJKEYS path|OBJLEN path|STRLEN path|ARRLEN path|TOGGLE path|STRAPPEND path scalar|NUMINCRBY path scalar
     NUMMULTBY path scalar|NUMPOWBY path scalar|ARRAPPEND path value value|ARRINSERT path index value
@@ -40,11 +41,15 @@ def condition(random):
     return test + random.choice(["&&", "||"]) + condition(random) if random.random() < 0.2 else test
 
 
-def path(random):
+def path(random, is_written):
+    """A path for writing avoids what the real module gets wrong: see `docs/differences.md`."""
+
     def step():
         name, first, second = random.choice(NAMES), random.randint(-4, 4), random.randint(-4, 4)
         common = [f".{name}", f"['{name}']", f"[{first}]", ".*"]
         rare = [f"..{name}", "..*", f'["{name}","a"]', f"[{first},{second}]", f"[{first}:{second}]", "[::2]"]
+        if is_written:
+            return random.choice([*common, f"[{first}:{second}]", '["b","a"]'])
         return random.choice(3 * common + rare + 2 * [f"[?({condition(random)})]"])
 
     steps = "".join(step() for _ in range(random.choice([0, 1, 1, 1, 2, 2, 3])))
@@ -53,7 +58,7 @@ def path(random):
 
 def request(random):
     makers = {
-        "path": lambda: path(random),
+        "path": lambda: path(random, is_written=name not in READS),
         "value": lambda: json.dumps(node(random, random.randrange(3))),
         "scalar": lambda: json.dumps(random.choice(SCALARS)),
         "index": lambda: random.randint(-5, 5),
@@ -74,7 +79,7 @@ def test_commands(ports, protocol):
     with Talk(ports[0], protocol) as real, Talk(ports[1], protocol) as ours:
         for seed in range(ROUNDS):
             random = Random(seed)
-            requests = [["DEL", "other"], ["JSON.SET", "key", "$", json.dumps(node(random, 3))]]
+            requests = [["JSON.SET", "key", "$", json.dumps(node(random, 3))], ["DEL", "other"]]
             for words in requests + [request(random) for _ in range(5)]:
                 before = real.ask("JSON.GET", "key").text
                 for each in (words, ["JSON.GET", "key"]):
@@ -83,6 +88,8 @@ def test_commands(ports, protocol):
 
 def test_damaged_text_and_long_numbers(ports):
     with Talk(ports[0]) as real, Talk(ports[1]) as ours:
+        for talk in (real, ours):
+            talk.ask("FLUSHALL")
         for seed in range(ROUNDS):
             random = Random(seed)
             text = json.dumps([node(random, 2), random.random() * 10.0 ** random.randint(-30, 30), "😀"])

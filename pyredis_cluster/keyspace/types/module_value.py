@@ -82,9 +82,9 @@ class ModuleValue(Value):
         """Yield the fields of the value in pieces, which may be empty. Clients are served between pieces."""
         raise NotImplementedError
 
-    def digest_parts(self) -> Iterator[Sequence[bytes]]:
-        """Yield what DEBUG DIGEST hashes. The order matters within a part, but not among the parts."""
-        raise NotImplementedError
+    def digest_parts(self) -> Iterator[Sequence[bytes]] | None:
+        """What DEBUG DIGEST hashes, if anything. The order matters within a part, but not among the parts."""
+        return None
 
     def aof_commands(self, key: bytes) -> Iterable[list[bytes]] | None:
         """The commands that create the value in a rewritten AOF; None for a RESTORE."""

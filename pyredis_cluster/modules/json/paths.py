@@ -7,10 +7,12 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import islice
 from typing import Any, Final, TypeAlias
 
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.json.nodes import NUMBERS, are_equal
+from pyredis_cluster.protocol.errors import CommandError
 
 Location: TypeAlias = tuple[str | int, ...]
 """The names and indexes that lead from the root to a node."""
@@ -22,7 +24,14 @@ Condition: TypeAlias = Callable[[Node, Node], bool]
 Operand: TypeAlias = Callable[[Node, Node], list[Node]]
 """Like a condition, but returns nodes. It has a value only if that is exactly one."""
 
+MAX_MATCHES: Final = 1_000_000
+"""Steps such as `[0,0]` multiply the matches, so without a limit a short path could exhaust the memory."""
+
 _ORDERINGS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+
+
+class TooManyMatchesError(CommandError, ValueError):
+    """An error reply for commands, and a ValueError for other modules."""
 
 
 def members(location: Location, node: Node, root: Node = None) -> list[Match]:
@@ -114,10 +123,13 @@ def _pattern(text: str) -> re.Pattern[str] | None:
 
 
 def follow(steps: Sequence[Step], start: Node, root: Node) -> list[Match]:
-    """The matches that `steps` lead to from `start`."""
+    """The matches that `steps` lead to from `start`. Raises TooManyMatchesError."""
     matches: list[Match] = [((), start)]
     for step in steps:
-        matches = [match for location, node in matches for match in step(location, node, root)]
+        found = (match for location, node in matches for match in step(location, node, root))
+        matches = list(islice(found, MAX_MATCHES + 1))
+        if len(matches) > MAX_MATCHES:
+            raise TooManyMatchesError(f"ERR a step of the path has more than {MAX_MATCHES} matches")
     return matches
 
 

@@ -107,7 +107,7 @@ class _Checker:
             self.fail("expected `:`")
 
     def _number(self) -> None:
-        start = self._position
+        start, ahead = self._position, 0
         self._accept(b"-")
         if (whole := self._digits()).startswith(b"0") and len(whole) > 1:
             self.fail("invalid number", ahead=2 - len(whole))
@@ -115,11 +115,14 @@ class _Checker:
             self._digits()
         if self._accept(b"e", b"E"):
             self._accept(b"+", b"-")
-            self._digits()
+            digits = self._digits()
+            # The real module stops at the digit with which the exponent exceeds 32 bits.
+            length = len(digits) - len(digits.lstrip(b"0")) + 10
+            ahead = min(0, length + (int(digits[length - 10 : length] or 0) < 1 << 31) - len(digits))
         try:
             read_double(self._text[start : self._position].decode())
         except ValueError as error:
-            self.fail(str(error))
+            self.fail(str(error), ahead)
 
     def _digits(self) -> bytes:
         if not (digits := self._skip(_DIGITS)):

@@ -60,9 +60,13 @@ class Document(ModuleValue):
         else:
             raise LookupError(location)
 
-    def lacks(self, location: Location) -> bool:
-        """Whether `location` is that of a new member of an existing object."""
-        return bool(location) and isinstance(location[-1], str) and location[-1] not in self.at(location[:-1])
+    def has(self, location: Location) -> bool:
+        """Whether a node is at `location`."""
+        try:
+            self.at(location)
+        except LookupError:
+            return False
+        return True
 
     def copy(self) -> Self:
         return type(self)(copied(self.root))
@@ -76,9 +80,8 @@ class Document(ModuleValue):
     def rdb_fields(self) -> Iterator[Sequence[Field]]:
         yield [compact(self.root)]
 
-    def digest_parts(self) -> Iterator[Sequence[bytes]]:
-        """The real module adds nothing to a digest."""
-        return iter(())
+    def aof_commands(self, key: bytes) -> list[list[bytes]]:
+        return [[b"JSON.SET", key, b"$", compact(self.root)]]
 
 
 def size_of(node: Node) -> int:

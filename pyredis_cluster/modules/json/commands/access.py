@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container
-from typing import Any, Final, TypeVar
+from typing import Any, TypeVar
 
 from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.call import Call
@@ -19,8 +19,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
 
 _T = TypeVar("_T")
-
-ROOT: Final = b"."
+_NO_EVENT = 0
 
 NO_KEY = CommandError("ERR could not perform this operation on a key that doesn't exist")
 _WRONG_TYPE = CommandError("Existing key has wrong Redis type")
@@ -50,7 +49,7 @@ def text_in(word: bytes) -> str:
 
 def path_in(argv: list[bytes], position: int = 2) -> Path:
     """The path at `position`, or the legacy root if the request is shorter."""
-    word = argv[position] if position < len(argv) else ROOT
+    word = argv[position] if position < len(argv) else b"."
     try:
         return parse_path(word)
     except ValueError as error:
@@ -121,6 +120,11 @@ def report(call: Call, key: bytes, event: bytes) -> None:
     call.db.changed(key, NOTIFY_MODULE, event)
 
 
+def touch(call: Call, key: bytes) -> None:
+    """For WATCH and client-side caching, a write touches its key even if it changes nothing, or fails."""
+    call.db.changed(key, _NO_EVENT, b"", 0)
+
+
 def update_each(
     call: Call,
     argv: list[bytes],
@@ -131,7 +135,7 @@ def update_each(
     """Update the selected nodes of these types, and publish the command's name as the event.
 
     `update` returns the new node, which may be the old one after a change, and a result. Returns the results,
-    with None for each node of another type.
+    with None for each node of another type. With a JSONPath, an empty list as a result means no change.
     """
     document = existing(call, argv[1])
     results: list[_T | None] = []
@@ -142,7 +146,7 @@ def update_each(
             if type(selected) in kinds:
                 node, result = update(_current(document, location, kinds))
                 document.put(location, node)
-                is_changed = True
+                is_changed |= result != [] or path.is_legacy
             results.append(result)
     finally:
         if is_changed:

@@ -87,13 +87,11 @@ def json_arrpop(call: Call, argv: list[bytes]) -> Reply:
     def described(removed: list[Node] | None) -> Reply:
         if not removed:
             return None
-        return (
-            compact(removed[0]) if reply_format.startswith(b"STRING") else expanded(removed[0], reply_format)
-        )
+        return compact(removed[0]) if reply_format == b"STRINGS" else expanded(removed[0], reply_format)
 
     reply_format = b"STRINGS"
     if len(argv) > 3 and argv[2].upper() == b"FORMAT":
-        reply_format, argv = format_in(call, argv[3]), argv[:2] + argv[4:]
+        reply_format, argv = format_in(call, argv[3], b"STRINGS"), argv[:2] + argv[4:]
         if reply_format != b"STRINGS" and is_legacy(argv):
             raise _NOT_FOR_LEGACY
     given = integer_or_none(argv[3]) if len(argv) > 3 else None

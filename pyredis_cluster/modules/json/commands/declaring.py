@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from sys import maxsize
+from math import inf
 from typing import Final
 
 from pyredis_cluster.execution.call import Call
@@ -19,6 +19,7 @@ from pyredis_cluster.execution.declarations.command import (
 from pyredis_cluster.execution.declarations.group import Additions
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
 from pyredis_cluster.modules.json import Json
+from pyredis_cluster.modules.json.commands.access import touch
 from pyredis_cluster.protocol.errors import wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
@@ -28,15 +29,23 @@ _FIRST_KEY: Final = KeyRange(1)
 
 
 def command(
-    name: str, flags: CommandFlag, *, least: int, most: int = maxsize, keys: KeyRange = _FIRST_KEY
+    name: str, flags: CommandFlag, *, least: int, most: float = inf, keys: KeyRange = _FIRST_KEY
 ) -> Callable[[Handler], Handler]:
     """Declare a command whose requests have from `least` to `most` words. Redis 8 adds ACL categories."""
+    is_read = READONLY in flags
 
     def declare(handler: Handler) -> Handler:
         def checked(call: Call, argv: list[bytes]) -> Reply:
             if not least <= len(argv) <= most:
                 raise wrong_arity(name.lower())
-            return handler(call, argv)
+            if is_read:
+                return handler(call, argv)
+            dirty = call.db.keyspace.dirty
+            try:
+                return handler(call, argv)
+            finally:
+                if call.db.keyspace.dirty == dirty:
+                    touch(call, argv[1])
 
         commands.added.append(
             Command(
@@ -52,7 +61,7 @@ def command(
                 docs=Docs(module=Json.name),
             )
         )
-        category = Category.READ if READONLY in flags else Category.WRITE
+        category = Category.READ if is_read else Category.WRITE
         commands.since(Json.since, name, categories=category, module_categories=(b"json",))
         return handler
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Final
-
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.json.numbers import wrapped
@@ -11,16 +9,15 @@ from pyredis_cluster.modules.json.text import compact
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import FALSE, TRUE, Reply, Status
 
-_FORMATS: Final = (b"STRING", b"STRINGS", b"EXPAND1", b"EXPAND")
 _NEEDS_RESP3 = CommandError("ERR FORMAT argument is not supported on RESP2")
 _UNKNOWN_FORMAT = CommandError("ERR wrong reply format")
 
 
-def format_in(call: Call, word: bytes) -> bytes:
-    """The argument of FORMAT in upper case."""
+def format_in(call: Call, word: bytes, default: bytes) -> bytes:
+    """The argument of FORMAT in upper case. `default` is the command's name for replies as text."""
     if call.resp != 3:
         raise _NEEDS_RESP3
-    if word.upper() not in _FORMATS:
+    if word.upper() not in (default, b"EXPAND1", b"EXPAND"):
         raise _UNKNOWN_FORMAT
     return word.upper()
 

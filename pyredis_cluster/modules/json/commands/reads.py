@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
@@ -11,7 +12,6 @@ from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.json.commands.access import (
     NO_KEY,
-    ROOT,
     for_reading,
     is_legacy,
     missing,
@@ -22,6 +22,7 @@ from pyredis_cluster.modules.json.commands.access import (
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.commands.formats import expanded, flattened, format_in
 from pyredis_cluster.modules.json.nodes import TYPE_NAMES
+from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Path
 from pyredis_cluster.modules.json.text import Layout, compact, laid_out
 from pyredis_cluster.modules.json.value import Document, size_of
@@ -48,16 +49,25 @@ def json_get(call: Call, argv: list[bytes]) -> Reply:
         elif (argument := next(rest, None)) is None:
             raise wrong_arity("json.get")
         elif option == b"FORMAT":
-            reply_format = format_in(call, argument)
+            reply_format = format_in(call, argument, b"STRING")
         else:
             settings[option.decode().lower()] = text_in(argument).encode()
     if (document := for_reading(call, argv[1])) is None:
         return None
-    paths = [path_in([word], 0) for word in words or [ROOT]]
+    paths = _valid_paths(words) if len(words) > 1 else [path_in(words, 0)]
     if reply_format != b"STRING":
         return [[expanded(node, reply_format) for node in path.select(document.root)] for path in paths]
-    result = _selected(document, paths[0]) if len(paths) == 1 else _by_path(document, paths)
+    result = _selected(document, paths[0]) if len(words) < 2 else _by_path(document, paths)
     return laid_out(result, Layout(**settings)) if settings else compact(result)
+
+
+def _valid_paths(words: list[bytes]) -> list[Path]:
+    """Among several paths, the real module skips those that it cannot parse."""
+    paths = []
+    for word in words:
+        with suppress(ValueError):
+            paths.append(parse_path(word))
+    return paths
 
 
 def _selected(document: Document, path: Path, describe: Callable[[Node], Any] | None = None) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
@@ -16,6 +17,7 @@ from pyredis_cluster.modules.json.commands.access import (
     node_in,
     path_in,
     report,
+    touch,
 )
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.nodes import NUMBERS, copied, merged, remove_member
@@ -24,6 +26,9 @@ from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import OK, Reply
 
+_ROOTS: Final = (b"$", b".")
+
+_NO_BSON = CommandError("ERR FORMAT BSON is not supported by this server")
 _NOT_AT_ROOT = CommandError("ERR new objects must be created at the root")
 _NOT_STATIC = CommandError("Err wrong static path")
 _NO_SUCH_INDEX = CommandError("ERR array index out of range")
@@ -41,10 +46,9 @@ def json_set(call: Call, argv: list[bytes]) -> Reply:
     document, node = for_writing(call, key), node_in(argv[3])
     if document is None and condition == b"XX":
         return None
-    path = path_in(argv)
     if document is None:
-        _create(call, key, path, node)
-    elif path.steps:
+        _create(call, argv, node)
+    elif (path := path_in(argv)).steps:
         if not _store(document, _targets(document, path, condition), node):
             return None
     elif condition == b"NX":
@@ -66,14 +70,14 @@ def _condition_in(argv: list[bytes], *conditions: bytes) -> bytes:
         elif (name := next(options, None)) is None:
             raise wrong_arity(argv[0].lower().decode())
         elif name not in (b"JSON", b"STRING"):
-            raise _WRONG_FORMAT
+            raise _NO_BSON if name == b"BSON" else _WRONG_FORMAT
     return condition
 
 
-def _create(call: Call, key: bytes, path: Path, node: Node) -> None:
-    if path.steps:
+def _create(call: Call, argv: list[bytes], node: Node) -> None:
+    if argv[2] not in _ROOTS:
         raise _NOT_AT_ROOT
-    call.db.add(key, Document(node))
+    call.db.add(argv[1], Document(node))
 
 
 def _targets(document: Document, path: Path, condition: bytes = b"") -> list[Location]:
@@ -106,7 +110,7 @@ def _store(
     is_changed = False
     for location in sorted(locations, key=len, reverse=True):
         with suppress(LookupError):  # An earlier part of JSON.MSET has removed the place.
-            if merge and not document.lacks(location):
+            if merge and document.has(location):
                 document.put(location, merge(document.at(location), node))
             else:
                 document.put(location, copied(node))
@@ -122,20 +126,23 @@ def json_mset(call: Call, argv: list[bytes]) -> Reply:
     """
     if len(argv) % 3 != 1:
         raise wrong_arity("json.mset")
-    changes: list[tuple[bytes, list[Location], Node]] = []
+    changes: list[tuple[bytes, list[Location], Node, bool]] = []
     for start in range(1, len(argv), 3):
         key = argv[start]
-        document, path = for_writing(call, key), path_in(argv, start + 1)
-        if document is None and path.steps:
+        locations: list[Location] = [()]
+        if (document := for_writing(call, key)) is not None:
+            locations = _targets(document, path_in(argv, start + 1))
+        elif argv[start + 1] not in _ROOTS:
             raise _NOT_AT_ROOT
-        locations = [()] if document is None else _targets(document, path)
         node = node_in(argv[start + 2])
         check_depth(locations, node)
-        changes.append((key, locations, node))
-    for key, locations, node in changes:
+        is_new = document is None or not all(map(document.has, locations))
+        changes.append((key, locations, node, is_new))
+    for key, locations, node, is_new in changes:
         if (document := for_writing(call, key)) is None:
             call.db.add(key, Document(node))
-        elif not _store(document, locations, node):
+        elif not _store(document, [each for each in locations if is_new or document.has(each)], node):
+            touch(call, key)
             continue
         report(call, key, b"json.mset")
     return OK
@@ -149,10 +156,10 @@ def json_merge(call: Call, argv: list[bytes]) -> Reply:
     """
     key = argv[1]
     _condition_in(argv)
-    document, node, path = for_writing(call, key), node_in(argv[3]), path_in(argv)
+    document, node = for_writing(call, key), node_in(argv[3])
     if document is None:
-        _create(call, key, path, node)
-    elif not _store(document, _targets(document, path), node, merged):
+        _create(call, argv, node)
+    elif not _store(document, _targets(document, path_in(argv)), node, merged):
         return None
     report(call, key, b"json.merge")
     return OK
