@@ -157,7 +157,7 @@ def _module_commands() -> Iterator[tuple[str, str]]:
     newest = max(of for of in RELEASES if not is_valkey(of))
     for module in optional_modules():
         names = ", ".join(_shown(name.decode()) for name in sorted(module.names_in(newest)))
-        yield f"[`{module.option}`]({module.option}.md)", names
+        yield f"`{module.option}`", names
 
 
 def _title(group: str) -> str:
