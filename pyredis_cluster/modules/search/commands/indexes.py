@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE, CommandFlag
+from pyredis_cluster.execution.declarations.keyspec import DELETE, RM, KeyRange
 from pyredis_cluster.modules.search.arguments import Arguments, unsupported
 from pyredis_cluster.modules.search.commands.declaring import (
     CHANGES,
@@ -113,11 +114,33 @@ def _drop(call: Call, argv: list[bytes], *, deletes: bool) -> None:
     catalog.drop(index)
     changed(call, b"FT._DROPIFX", index.definition.name, b"KEEPDOCS")
     for key in index.numbers if deletes or index.definition.temporary_s is not None else ():
-        if index.db.write_any(key) is not None:
-            index.db.discard(key)
-            index.db.changed(key, NOTIFY_GENERIC, b"del")
-            call.server.propagation.replace(0, [b"DEL", key])
+        _delete(call, index, key)
     return None
+
+
+def _delete(call: Call, index: Index, key: bytes) -> bool:
+    if index.db.write_any(key) is None:
+        return False
+    index.db.discard(key)
+    index.db.changed(key, NOTIFY_GENERIC, b"del")
+    call.server.propagation.replace(0, [b"DEL", key])
+    return True
+
+
+@commands.command(
+    "FT.DEL",
+    arity=-3,
+    flags=WRITE,
+    keys=KeyRange(2, flags=RM | DELETE),
+    syntax="index key [DD]",
+    summary="Deletes a key. Replaced by DEL.",
+)
+def delete(call: Call, argv: list[bytes]) -> Reply:
+    """FT.DEL index key [DD]
+
+    1 if the key existed, otherwise 0.
+    """
+    return int(_delete(call, index_of(call, argv[1], b"Unknown Index name"), argv[2]))
 
 
 def _aliased(call: Call, alias: bytes) -> Index | None:
@@ -167,5 +190,5 @@ def _left_out(call: Call, argv: list[bytes]) -> Reply:
     raise unsupported(argv[0].decode().upper())
 
 
-for _name in ("FT.ADD", "FT.SAFEADD", "FT.DEL", "FT.SYNADD", "FT.DEBUG"):
+for _name in ("FT.ADD", "FT.SAFEADD", "FT.SYNADD", "FT.DEBUG"):
     commands.command(_name, arity=-1, summary="Is refused by this server.")(_left_out)

@@ -10,23 +10,35 @@ from pyredis_cluster.modules.search.schema.definition import Definition
 from pyredis_cluster.modules.search.text.words import STEM, SYNONYM, sound_of, stem_of
 from pyredis_cluster.protocol.errors import CommandError
 
+DEFAULT = b"DEFAULT"
 
-def expanded(node: Node, definition: Definition, language: str) -> Node:
+
+def expanded(node: Node, definition: Definition, language: str, expander: bytes) -> Node:
     """The tree in which each word is a union of its forms. Raises CommandError.
 
+    `expander` is DEFAULT for all forms, or SYNONYM, PHONETIC or SBSTEM for one kind. Any other adds none.
     As in the real module, words stay as they are in quotes, after `-` and `~`, and in the filter of KNN.
     """
     if isinstance(node, nodes.Union) or (isinstance(node, nodes.Intersection) and not node.is_exact):
-        return replace(node, children=[expanded(child, definition, language) for child in node.children])
+        return replace(
+            node, children=[expanded(child, definition, language, expander) for child in node.children]
+        )
     if not isinstance(node, nodes.Term) or node.is_number or not node.text:
         return node
-    forms = [SYNONYM + group for group in definition.synonyms.get(node.text, ())]
-    if _is_phonetic(node, definition) and (sound := sound_of(node.text)):
+    forms: list[bytes] = []
+    if expander in (DEFAULT, b"SYNONYM"):
+        forms += [SYNONYM + group for group in definition.synonyms.get(node.text, ())]
+    if (
+        expander in (DEFAULT, b"PHONETIC")
+        and _is_phonetic(node, definition)
+        and (sound := sound_of(node.text))
+    ):
         forms.append(sound)
-    stem = stem_of(node.text, language)
-    forms += [STEM + stem, stem] if stem != node.text else [STEM + stem]
+    if expander in (DEFAULT, b"SBSTEM"):
+        stem = stem_of(node.text, language)
+        forms += [STEM + stem, stem] if stem != node.text else [STEM + stem]
     derived = [nodes.Term(form, is_derived=True, scope=node.scope) for form in forms]
-    return nodes.Union(children=[node, *derived], scope=node.scope)
+    return nodes.Union(children=[node, *derived], scope=node.scope) if derived else node
 
 
 def _is_phonetic(term: nodes.Term, definition: Definition) -> bool:

@@ -168,7 +168,7 @@ class _Parser:
             return node
         if tokens.peek().kind == "%":
             return self._fuzzy()
-        if tokens.peek().kind == '"' or tokens.peek().text.startswith(b'"'):
+        if tokens.peek().text.startswith(b'"') or tokens.peek().text == b"''":
             return self._phrase()
         if not self._is_first_dialect and tokens.peek(1).kind == "(" and tokens.accept_word(b"ISMISSING"):
             return self._missing()

@@ -57,7 +57,7 @@ class Scorer:
         return 0.0 if match.label in ("NOT", "VECTOR", "MISSING") else 1.0
 
     def _rarity(self, match: TagMatch) -> float:
-        return float((1 + self._count // match.total).bit_length() - 1)
+        return float((1 + (self._count + 1) // match.total).bit_length() - 1)
 
     def _norm(self, document: Document) -> int:
         return document.highest_frequency

@@ -30,7 +30,7 @@ _FIRST: Final = _pattern(
         "sign": rb'=>|[-~|():;{}\[\]*%"]',
     }
 )
-_STRING: Final = rb"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])+')"""
+_STRING: Final = rb"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 _SECOND: Final = _pattern(
     {
         "wildcard": rb"w'(?:\\.|[^'\\])+'",

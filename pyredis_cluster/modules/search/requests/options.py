@@ -6,11 +6,11 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from pyredis_cluster.modules.search.arguments import Arguments, unsupported
+from pyredis_cluster.modules.search.arguments import Arguments
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.query import nodes
 from pyredis_cluster.modules.search.query.conditions import Context
-from pyredis_cluster.modules.search.query.expansion import expanded
+from pyredis_cluster.modules.search.query.expansion import DEFAULT, expanded
 from pyredis_cluster.modules.search.query.matching import Matching
 from pyredis_cluster.modules.search.query.parser import narrow, parse_query
 from pyredis_cluster.modules.search.query.scoring import Scorer, scorer_named
@@ -30,6 +30,7 @@ class Query:
     flags: set[bytes] = field(default_factory=set)
     parameters: dict[bytes, bytes] = field(default_factory=dict)
     language: bytes | None = None
+    expander: bytes = DEFAULT
     scorer: bytes | None = None
     payload: bytes | None = None
     slop: int | None = None
@@ -54,7 +55,7 @@ class Query:
                 )
             case b"TIMEOUT":  # No query is cut short here.
                 _whole(rest, 0, 2**63, "TIMEOUT requires a non negative integer")
-            case b"LANGUAGE" | b"SCORER" | b"PAYLOAD":
+            case b"EXPANDER" | b"LANGUAGE" | b"SCORER" | b"PAYLOAD":
                 setattr(self, option.decode().lower(), rest.take(option))
             case b"SLOP":
                 self.slop = None if (slop := rest.integer(option, -1)) < 0 else slop
@@ -66,8 +67,6 @@ class Query:
                 if (name := rest.take(option)).upper() not in (b"STRING", b"EXPAND"):
                     raise CommandError(b"FORMAT %b is not supported" % name)
                 self.expands = name.upper() == b"EXPAND"
-            case b"EXPANDER":
-                raise unsupported("EXPANDER")
             case _ if option in _FLAGS:
                 self.flags.add(option)
             case _:
@@ -93,7 +92,7 @@ class Query:
         if self.in_fields:
             narrow(root, self.in_fields)
         if b"VERBATIM" not in self.flags:
-            root = expanded(root, definition, language)
+            root = expanded(root, definition, language, self.expander)
         if not self.filters:
             return root
         if isinstance(root, nodes.Similar) and root.count is not None:

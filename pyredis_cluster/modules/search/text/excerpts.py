@@ -63,7 +63,7 @@ def summarized(text: bytes, found: Sequence[Found], summary: Summary, tags: Tags
         low = max(first.start - reach, best[at - 1][-1].end if at else 0)
         high = min(last.end + reach, best[at + 1][0].start if at + 1 < len(best) else len(text))
         start = min([start for start, _ in words if start > low] + [first.start])
-        end = max([end for _, end in words if end < high] + [last.end])
+        end = max([end for _, end in words if end < high] + [min(last.end + 1, high)])
         pieces += [highlighted(text, fragment, tags or (b"", b""), start, end), summary.separator]
     return b"".join(pieces)
 
