@@ -50,7 +50,7 @@ class _Options(NamedTuple):
     def accepts(self, db: Database, key: bytes) -> bool:
         """Whether a key fits MATCH and TYPE, and has not expired."""
         value = db.peek(key) if self.matches is None or self.matches(key) else None
-        return value is not None and self.type_name in (None, value.type_name)
+        return value is not None and self.type_name in (None, value.type_name.lower())
 
 
 @cluster.command(

@@ -105,7 +105,7 @@ def scan(call: Call, argv: list[bytes]) -> Reply:
         found = [key for key in found if key not in expires or not db.expire_if_due(key)]
     if type_name is not None:
         values = db.values
-        found = [key for key in found if values[key].type_name == type_name]
+        found = [key for key in found if values[key].type_name.lower() == type_name]
     return [b"%d" % next_cursor, found]
 
 

@@ -111,7 +111,7 @@ class ClientEnd(_End):
         return len(data) if self.hand_over(data) else self._write(super().send, data, flags)
 
     def sendmsg(self, buffers: Iterable[Any], *_: Any) -> int:
-        parts = list(buffers)
+        parts = list(filter(len, buffers))
         return self.send(b"".join(parts) if sum(map(len, parts)) <= _MOST_JOINED_BYTES else parts[0])
 
     def _write(self, write: Callable[[Any, int], Any], data: Any, flags: int) -> int:

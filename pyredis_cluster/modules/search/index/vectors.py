@@ -95,16 +95,23 @@ class Vectors:
 
     def _estimates(self, query: Vector, among: Iterable[int] | None) -> Iterable[tuple[float, int]]:
         """The distance of each document, derived from `math.dist`, which is ten times as fast as a sum."""
-        vectors, metric = self._vectors, self.options.metric
-        own_square = _square(math.hypot(*query))
-        for document in vectors if among is None else filter(vectors.__contains__, among):
-            squares = map(_square, map(math.dist, repeat(query), vectors[document]))
-            if metric == b"IP":
-                pairs = zip(squares, self._squares[document], strict=True)
-                estimate = min([1 - (own_square + other - between) / 2 for between, other in pairs])
-            else:
-                estimate = min(squares) / (2 if metric == b"COSINE" else 1)
-            yield estimate if estimate == estimate else math.inf, document
+        vectors, metric, dist = self._vectors, self.options.metric, math.dist
+        documents = list(vectors if among is None else filter(vectors.__contains__, among))
+        if metric == b"IP":
+            own = _square(math.hypot(*query))
+            pairs = (zip(vectors[each], self._squares[each], strict=True) for each in documents)
+            estimates = [
+                min([1 - (own + square - _square(dist(query, one))) / 2 for one, square in each])
+                for each in pairs
+            ]
+        else:
+            lists, share = map(vectors.__getitem__, documents), 0.5 if metric == b"COSINE" else 1
+            gaps = [
+                dist(query, each[0]) if len(each) == 1 else min(map(dist, repeat(query), each))
+                for each in lists
+            ]
+            estimates = [gap * gap * share for gap in gaps]
+        return zip([each if each == each else math.inf for each in estimates], documents, strict=True)
 
     def _distances(self, query: Vector, documents: Iterable[int]) -> dict[int, float]:
         found = {each: min([self._distance(query, one) for one in self._vectors[each]]) for each in documents}

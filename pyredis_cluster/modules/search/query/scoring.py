@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
 from itertools import pairwise
 from typing import ClassVar, Final
 
@@ -32,6 +33,7 @@ class Scorer:
         self._count = len(index.documents)
         self._average_length = index.total_length / max(self._count, 1)
         self._payload = payload
+        self._rarity = cache(self._rarity_of)
         # The documents of KNN are scored as its filter scores them.
         self._root = root.parts[0] if root.label == "VECTOR" and root.parts else root
 
@@ -56,7 +58,7 @@ class Scorer:
             return match.frequency(number) * self._rarity(match)
         return 0.0 if match.label in ("NOT", "VECTOR", "MISSING") else 1.0
 
-    def _rarity(self, match: TagMatch) -> float:
+    def _rarity_of(self, match: TagMatch) -> float:
         return float((1 + (self._count + 1) // match.total).bit_length() - 1)
 
     def _norm(self, document: Document) -> int:
@@ -64,7 +66,9 @@ class Scorer:
 
     def _scaled(self, total: float, number: int, document: Document) -> float:
         norm = self._norm(document)
-        return document.score * total / norm / self._slop(number) if norm else 0.0
+        return (
+            document.score * total / norm / (self._slop(number) if self._root.parts else 1) if norm else 0.0
+        )
 
     def _slop(self, number: int) -> int:
         """A measure of how far apart the words of the query stand in a document; at least 1."""
@@ -147,7 +151,7 @@ class _Bm25(Scorer):
         length = document.length / self._average_length if self._average_length else 0.0
         return rarity * frequency * (_K1 + 1) / (frequency + _K1 * (1 - _B + _B * length))
 
-    def _rarity(self, match: TagMatch) -> float:
+    def _rarity_of(self, match: TagMatch) -> float:
         return math.log(1 + (self._count - match.total + 0.5) / (match.total + 0.5))
 
     def _scaled(self, total: float, number: int, document: Document) -> float:
@@ -190,7 +194,7 @@ class _Dismax(Scorer):
             return match.weight * max([self._sum(part, number, document) for part in match.parts_for(number)])
         return super()._sum(match, number, document)
 
-    def _rarity(self, match: TagMatch) -> float:
+    def _rarity_of(self, match: TagMatch) -> float:
         return 1.0
 
     def _scaled(self, total: float, number: int, document: Document) -> float:
