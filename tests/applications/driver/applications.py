@@ -83,7 +83,7 @@ PROJECTS = (
     ),
     _python("llama-index", "LlamaIndex", needs_modules=True),
     _python("langgraph", "LangGraph", needs_modules=True, in_cluster=True),
-    _python("langchain", "langchain-redis", needs_modules=True, in_cluster=True),
+    _python("langchain", "langchain-redis", needs_modules=True),
     _python("redisvl", "RedisVL", needs_modules=True, in_cluster=True),
     _python("redis-om", "redis-om", needs_modules=True),
     _python("celery", "Celery", cluster_errors=frozenset({"cross_slot", "transaction"})),

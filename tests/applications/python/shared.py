@@ -37,7 +37,9 @@ def client_for(addresses: list[str]) -> Any:
     """A client of redis-py for one server, or for the cluster with these primaries."""
     from redis import Redis, RedisCluster
 
-    return (Redis if len(addresses) == 1 else RedisCluster).from_url(f"redis://{addresses[0]}")
+    url = f"redis://{addresses[0]}"
+    # From a cluster client, RedisVL can read the reply of FT.INFO only in RESP2.
+    return Redis.from_url(url) if len(addresses) == 1 else RedisCluster.from_url(url, protocol=2)
 
 
 def wait_for(value: Callable[[], Value], what: str) -> Value:
