@@ -26,6 +26,7 @@ DOCUMENTS = (
     "docs/tasks/coming-from-other-tools.md",
     "docs/tasks/maintenance-notifications.md",
     "docs/tasks/recipes.md",
+    "docs/reference/search.md",
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",
     "docs/tasks/replaying-a-failed-test.md",

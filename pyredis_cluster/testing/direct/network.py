@@ -10,6 +10,9 @@ from functools import partial
 from typing import Any, Final, Literal
 from weakref import WeakValueDictionary
 
+from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS
+from pyredis_cluster.execution.session import Session
+from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.net.accepting import Accepting
 from pyredis_cluster.server.net.local_links import LocalLinks
 from pyredis_cluster.server.net.network import Network, ProtocolFactory
@@ -63,14 +66,20 @@ class DirectNetwork(Network):
         near, far = socket.socketpair()
         served = self._ends[port] = ServerEnd(far, address, (address[0], port))
         client = ClientEnd(near, served)
-        transport = self.open_loop.open_transport(served, factory())
-        client.hand_over = partial(self._hand_over, transport, served)
+        protocol: Any = factory()
+        transport = self.open_loop.open_transport(served, protocol)
+        connection = protocol.get_protocol() if isinstance(protocol, FaultyConnection) else protocol
+        client.hand_over = partial(self._hand_over, transport, served, connection.session)
         client.hang_up = partial(self._hang_up, transport)
         return client
 
-    def _hand_over(self, transport: asyncio.Transport, served: ServerEnd, data: bytes) -> bool | None:
+    def _hand_over(
+        self, transport: asyncio.Transport, served: ServerEnd, session: Session | None, data: bytes
+    ) -> bool | None:
         if asyncio._get_running_loop() is self.open_loop:
             raise RuntimeError("a signal handler or finalizer uses a client in the middle of a server's work")
+        if session is None or session.gate & GATE_FAULTS:
+            return False  # A fault changes the reply at once, but a visit leaves long scripts to the loop.
         return 0 < len(data) <= _MOST_BYTES and self.open_loop.visit(self._deliver, transport, served, data)
 
     def _deliver(self, transport: Any, served: ServerEnd, data: bytes) -> bool:

@@ -20,6 +20,7 @@ from redis.retry import Retry
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.server.clients.connection import ClientConnection
+from pyredis_cluster.testing.direct.clients import connect_directly
 from tests.support.program import wait_until
 from tests.support.wire import RawClient, direct_client
 
@@ -294,3 +295,16 @@ def test_a_user_who_may_not_ask_for_the_commands_is_refused_as_in_production():
             node.run("ACL", "SETUSER", "default", "-command")
         with pytest.raises(redis.exceptions.NoPermissionError):
             cluster.client()
+
+
+def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):
+    client = redis_server.client(**ONCE)
+    client.ping()
+    redis_server.faults.cut(commands=["eval"])
+    with pytest.raises(redis.ConnectionError):
+        client.eval("for i = 1, 3 do end return 'a reply'", 0)
+
+
+def test_a_large_write_may_begin_with_an_empty_buffer(redis_server):
+    with connect_directly("127.0.0.1", redis_server.port) as sock:
+        assert sock.sendmsg([b"", b"\r\n" * 100_000]) > 0
