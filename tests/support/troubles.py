@@ -13,6 +13,7 @@ from typing import Protocol
 from pyredis_cluster.diagnosis.reason import Reason
 
 NODE_TIMEOUT_MS = 1000
+VOTE_REQUEST = 5
 
 
 class Stage(Protocol):
@@ -149,11 +150,14 @@ async def only_one_primary_suspects(stage: Stage) -> None:
 
 
 @scenario
-async def the_election_is_about_to_begin(stage: Stage) -> None:
+async def the_election_is_under_way(stage: Stage) -> None:
+    # An election takes less than a second, which polling may miss. So the voters ignore it at first.
+    await everywhere(stage, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", VOTE_REQUEST, among=range(1, 3))
     stage.kill(0)
     await expect(
         stage, "election", "{0} has failed. {3} stands for election, and the winner needs 2 of 3 votes."
     )
+    await everywhere(stage, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", -1, among=range(1, 3))
     await expect(stage, "node-missing", "All slots are served, but {0} is down.")
 
 

@@ -51,7 +51,7 @@ class InProcess:
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda each: each.__name__)
 @virtual_time
 async def test_a_cluster_in_trouble(scenario: Scenario) -> None:
-    async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
+    async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS, config={"enable-debug-command": "yes"}) as cluster:
         stage = InProcess(cluster)
         await expect(stage, "ok", "All 16384 slots are served, and every primary has a replica in sync.")
         await scenario(stage)
