@@ -31,6 +31,6 @@ def test_versions_are_the_pinned_ones() -> None:
     ]
     assert len(rows) > 12
     # Some descriptions on the page mention a second package with its version, so check that, too.
-    rows += re.findall(r"\b([a-z]+-redis) (\d[\d.]*\d)\b", page)
+    rows += re.findall(r"\b([a-z-]+-redis) (\d[\d.]*\d)\b", page)
     assert "taskiq-redis" in dict(rows)
     assert {row for row in rows if row[0] != FROM_DEBIAN} <= pinned()

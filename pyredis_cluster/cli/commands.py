@@ -148,8 +148,15 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
         return run_suite(wanted, command, templates, use)
 
 
+def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, ...]) -> tuple[str, ...]:
+    """A rediss:// URL implies `--tls`, without which `--cacert` and the like have no effect."""
+    if words and words[0].lower().startswith("rediss://"):
+        context.default_map = {"tls": True}
+    return words
+
+
 @program.command()
-@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]")
+@click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_take_address)
 @click.option("--watch", is_flag=True, help="Update the output until q or Ctrl-C.")
 @click.option("--web", is_flag=True, help="Serve a live page of the cluster, read-only, until Ctrl-C.")
 @click.option(

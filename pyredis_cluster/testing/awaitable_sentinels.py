@@ -71,6 +71,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
 
-        Nodes that are down or paused are ignored. Raises TimeoutError after `limit_s` seconds.
+        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
+        `limit_s` seconds.
         """
         await self._thread.wait(self._group.wait_ready(limit_s))

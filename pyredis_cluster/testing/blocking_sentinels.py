@@ -81,6 +81,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
     def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
 
-        Nodes that are down or paused are ignored. Raises TimeoutError after `limit_s` seconds.
+        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
+        `limit_s` seconds.
         """
         self._thread.run(self._group.wait_ready(limit_s))

@@ -68,7 +68,7 @@ class DirectNetwork(Network):
         client = ClientEnd(near, served)
         protocol: Any = factory()
         transport = self.open_loop.open_transport(served, protocol)
-        connection = protocol.get_protocol() if isinstance(protocol, FaultyConnection) else protocol
+        connection: Any = protocol.get_protocol() if isinstance(protocol, FaultyConnection) else protocol
         client.hand_over = partial(self._hand_over, transport, served, connection.session)
         client.hang_up = partial(self._hang_up, transport)
         return client

@@ -38,6 +38,17 @@ def test_a_cluster(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.Monke
         assert "has slots 0 open, migrating to" in capsys.readouterr().out
 
 
+@pytest.mark.slow
+def test_a_url_with_tls_takes_certificates() -> None:
+    pytest.importorskip("trustme")
+    with Cluster(primaries=1, replicas_per_primary=0, tls=True) as cluster:
+        files, url = cluster.nodes[0].certificates, cluster.nodes[0].url
+        options = ["--cacert", files.ca, "--cert", files.client, "--key", files.client_key]
+        assert run_subcommand(["status", url]) == 1
+        assert run_subcommand(["status", url, *map(str, options)]) == 0
+        assert run_subcommand(["status", *map(str, options), url]) == 0
+
+
 def test_a_pipe_that_takes_only_cp1252(monkeypatch: pytest.MonkeyPatch) -> None:
     """That is what a program gets on Windows."""
     pipe = io.BytesIO()

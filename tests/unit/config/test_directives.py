@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import ast
+import re
 from pathlib import Path
 
 import pytest
 
 import pyredis_cluster
 from pyredis_cluster.config.directives import DIRECTIVES, other_names
+from pyredis_cluster.modules.search import settings as search_settings
 
 ROOT = Path(pyredis_cluster.__file__).parent
 
@@ -37,9 +39,20 @@ def names_in_code() -> set[str]:
     return found
 
 
+def names_in_search() -> set[str]:
+    """The directives that Search reads. It asks for them by their names in FT.CONFIG."""
+    table = Path(search_settings.__file__)
+    code = "".join(path.read_text("utf-8") for path in table.parent.rglob("*.py") if path != table)
+    return {
+        directive.name
+        for option, directive in search_settings.OPTIONS.items()
+        if re.search(rf'settings(\[|, )b"{option.decode()}"', code)
+    }
+
+
 @pytest.mark.slow
 def test_the_table_says_which_directives_act() -> None:
-    read = names_in_code() | NAMED_BY_PATTERN
+    read = names_in_code() | NAMED_BY_PATTERN | names_in_search()
     acting = {name for name, directive in DIRECTIVES.items() if directive.acts}
     assert acting - read == set()
     assert {each.name for each in other_names().values() if each.acts} - read == set()
