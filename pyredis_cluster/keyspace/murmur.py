@@ -1,4 +1,4 @@
-"""MurmurHash64A with the seed that Redis uses for HyperLogLogs.
+"""MurmurHash64A and MurmurHash2, which Redis uses for HyperLogLogs and the probabilistic types.
 
 Source: A. Appleby, MurmurHash2.cpp (public domain).
 """
@@ -10,13 +10,15 @@ from struct import unpack
 _SEED = 0xADC83B19
 _MULTIPLIER = 0xC6A4A7935BD1E995
 _MASK = (1 << 64) - 1
+_SHORT_MULTIPLIER = 0x5BD1E995
+_SHORT_MASK = (1 << 32) - 1
 LOW_BITS = 24
 
 
-def hash_of(element: bytes) -> int:
-    """The hash of `element`, a 64-bit integer."""
+def hash_of(element: bytes, seed: int = _SEED) -> int:
+    """MurmurHash64A of `element`, a 64-bit integer. The default seed is that of HyperLogLogs."""
     length = len(element)
-    hashed = _SEED ^ (length * _MULTIPLIER & _MASK)
+    hashed = seed ^ (length * _MULTIPLIER & _MASK)
     for word in unpack(f"<{length + 7 >> 3}Q", element + bytes(-length & 7)):
         if length >= 8:  # a whole word, not the rest at the end
             length -= 8
@@ -25,6 +27,19 @@ def hash_of(element: bytes) -> int:
         hashed = (hashed ^ word) * _MULTIPLIER & _MASK
     hashed = (hashed ^ hashed >> 47) * _MULTIPLIER & _MASK
     return hashed ^ hashed >> 47
+
+
+def short_hash_of(element: bytes, seed: int) -> int:
+    """MurmurHash2 of `element`, a 32-bit integer."""
+    length = len(element)
+    hashed = seed ^ length
+    for word in unpack(f"<{length >> 2}I", element[: length & ~3]):
+        word = word * _SHORT_MULTIPLIER & _SHORT_MASK
+        hashed = (hashed * _SHORT_MULTIPLIER ^ (word ^ word >> 24) * _SHORT_MULTIPLIER) & _SHORT_MASK
+    if length & 3:
+        hashed = (hashed ^ int.from_bytes(element[length & ~3 :], "little")) * _SHORT_MULTIPLIER & _SHORT_MASK
+    hashed = (hashed ^ hashed >> 13) * _SHORT_MULTIPLIER & _SHORT_MASK
+    return hashed ^ hashed >> 15
 
 
 def low_hashes(elements: list[bytes]) -> list[int]:
