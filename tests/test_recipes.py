@@ -29,6 +29,7 @@ DOCUMENTS = (
     "docs/reference/search.md",
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",
+    "docs/reference/probabilistic-types.md",
     "docs/tasks/replaying-a-failed-test.md",
     "docs/tasks/sentinel.md",
     "docs/reference/valkey.md",

@@ -1,0 +1,238 @@
+"""The commands of Bloom filters."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, FAST, READONLY, WRITE
+from pyredis_cluster.modules.probabilistic.commands.declaring import (
+    changed,
+    command,
+    create,
+    described,
+    existing,
+    position_of,
+)
+from pyredis_cluster.modules.probabilistic.commands.filters import (
+    BAD_CAPACITY,
+    EXISTS,
+    NOT_FOUND,
+    TOO_LARGE,
+    UNKNOWN_ARGUMENT,
+    members,
+    next_word,
+)
+from pyredis_cluster.modules.probabilistic.types import chunks
+from pyredis_cluster.modules.probabilistic.types.bloom import Bloom
+from pyredis_cluster.modules.probabilistic.types.sketch import FullError, TooLargeError
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.numbers import floating, integer
+from pyredis_cluster.protocol.reply import FALSE, OK, TRUE, Reply
+
+_FULL = CommandError("ERR non scaling filter is full")
+_CANNOT_GROW = CommandError("ERR problem inserting into filter")
+_BAD_DATA = CommandError("ERR received bad data")
+
+
+@dataclass(slots=True)
+class _Options:
+    """The options of a new filter, with their defaults."""
+
+    capacity: int = 100
+    error_rate: float = 0.01
+    expansion: int = 2
+    is_scaling: bool = True
+
+    def filter(self) -> Bloom:
+        try:
+            return Bloom.empty(self.capacity, self.error_rate, self.expansion, self.is_scaling)
+        except TooLargeError:
+            raise TOO_LARGE from None
+
+
+@command("BF.RESERVE", WRITE | DENYOOM, 4, 7)
+def bf_reserve(call: Call, argv: list[bytes]) -> Reply:
+    """BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]"""
+    options = _Options(is_scaling=not position_of(b"NONSCALING", argv, 4))
+    options.error_rate = floating(argv[2], CommandError("ERR bad error rate"))
+    if not 0 < options.error_rate < 1:
+        raise CommandError("ERR (0 < error rate range < 1) ")
+    options.capacity = integer(argv[3], CommandError("ERR bad capacity"))
+    if options.capacity <= 0:
+        raise CommandError("ERR (capacity should be larger than 0)")
+    if position := position_of(b"EXPANSION", argv, 4):
+        if position + 1 == len(argv):
+            raise CommandError("ERR no expansion")
+        if not options.is_scaling:
+            raise CommandError("Nonscaling filters cannot expand")
+        options.expansion = integer(argv[position + 1], CommandError("ERR bad expansion"))
+        if options.expansion < 1:
+            raise CommandError("ERR expansion should be greater or equal to 1")
+    if call.db.write(argv[1], Bloom) is not None:
+        raise EXISTS
+    return create(call, argv[1], options.filter())
+
+
+def _new(call: Call, key: bytes, options: _Options) -> Bloom:
+    bloom = options.filter()
+    call.db.add(key, bloom)
+    return bloom
+
+
+def _added(bloom: Bloom, item: bytes) -> Reply:
+    try:
+        return TRUE if bloom.add(item) else FALSE
+    except FullError:
+        return _FULL
+    except TooLargeError:
+        return _CANNOT_GROW
+
+
+def _add_all(call: Call, key: bytes, bloom: Bloom, items: list[bytes]) -> Reply:
+    """The reply ends at the first item for which the filter is full."""
+    replies = []
+    for item in items:
+        replies.append(_added(bloom, item))
+        if replies[-1] is _FULL:
+            break
+    changed(call, key)
+    return replies
+
+
+@command("BF.ADD", WRITE | DENYOOM, 3, 3)
+def bf_add(call: Call, argv: list[bytes]) -> Reply:
+    """BF.ADD key item
+
+    Whether the item is new.
+    """
+    _, key, item = argv
+    bloom = call.db.write(key, Bloom)
+    reply = _added(_new(call, key, _Options()) if bloom is None else bloom, item)
+    changed(call, key)
+    return reply
+
+
+@command("BF.MADD", WRITE | DENYOOM, 3)
+def bf_madd(call: Call, argv: list[bytes]) -> Reply:
+    """BF.MADD key item [item ...]"""
+    key = argv[1]
+    return _add_all(call, key, call.db.write(key, Bloom) or _new(call, key, _Options()), argv[2:])
+
+
+@command("BF.INSERT", WRITE | DENYOOM, 4)
+def bf_insert(call: Call, argv: list[bytes]) -> Reply:
+    """BF.INSERT key [CAPACITY n] [ERROR rate] [EXPANSION n] [NOCREATE] [NONSCALING] ITEMS item [item ...]
+
+    The real module reads only as many letters of a keyword as tell it from the others.
+    """
+    key, words, options, may_create = argv[1], argv[2:], _Options(), True
+    while not (keyword := next_word(words, argv).upper()).startswith(b"I"):
+        if keyword.startswith(b"C"):
+            options.capacity = integer(next_word(words, argv), BAD_CAPACITY)
+        elif keyword.startswith(b"ER"):
+            options.error_rate = floating(next_word(words, argv), CommandError("Bad error rate"))
+        elif keyword.startswith(b"E"):
+            options.expansion = integer(next_word(words, argv), CommandError("Bad expansion"))
+        elif keyword.startswith(b"NOC"):
+            may_create = False
+        elif keyword.startswith(b"N"):
+            options.is_scaling = False
+        else:
+            raise UNKNOWN_ARGUMENT
+    if not 0 < options.error_rate < 1 or options.capacity < 1 or options.expansion < 1:
+        raise CommandError("Bad argument received")
+    bloom = call.db.write(key, Bloom)
+    if bloom is None and not may_create:
+        raise NOT_FOUND
+    return _add_all(call, key, bloom or _new(call, key, options), words)
+
+
+@command("BF.EXISTS", READONLY | FAST, 3, 3)
+def bf_exists(call: Call, argv: list[bytes]) -> Reply:
+    """BF.EXISTS key item"""
+    return TRUE if argv[2] in members(call, argv[1], Bloom) else FALSE
+
+
+@command("BF.MEXISTS", READONLY | FAST, 3)
+def bf_mexists(call: Call, argv: list[bytes]) -> Reply:
+    """BF.MEXISTS key item [item ...]"""
+    bloom = members(call, argv[1], Bloom)
+    return [TRUE if item in bloom else FALSE for item in argv[2:]]
+
+
+@command("BF.CARD", READONLY | FAST, 2, 2)
+def bf_card(call: Call, argv: list[bytes]) -> Reply:
+    """BF.CARD key"""
+    bloom = call.db.read(argv[1], Bloom)
+    return 0 if bloom is None else bloom.items
+
+
+@command("BF.INFO", READONLY | FAST, 2, 3)
+def bf_info(call: Call, argv: list[bytes]) -> Reply:
+    """BF.INFO key [CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]
+
+    In RESP2, a single fact comes without its name.
+    """
+    bloom = existing(call.db.read(argv[1], Bloom), NOT_FOUND)
+    facts = {
+        b"CAPACITY": (b"Capacity", sum(layer.capacity for layer in bloom.layers)),
+        b"SIZE": (b"Size", bloom.memory_bytes()),
+        b"FILTERS": (b"Number of filters", len(bloom.layers)),
+        b"ITEMS": (b"Number of items inserted", bloom.items),
+        b"EXPANSION": (b"Expansion rate", bloom.expansion if bloom.is_scaling else None),
+    }
+    if len(argv) == 2:
+        return described(dict(facts.values()))
+    if argv[2].upper() not in facts:
+        raise CommandError("Invalid information value")
+    name, fact = facts[argv[2].upper()]
+    return described({name: fact}) if call.resp == 3 else [fact]
+
+
+@command("BF.DEBUG", READONLY | FAST, 2, 2)
+def bf_debug(call: Call, argv: list[bytes]) -> Reply:
+    """BF.DEBUG key"""
+    bloom = existing(call.db.read(argv[1], Bloom), NOT_FOUND)
+    return [f"size:{bloom.items}"] + [
+        f"bytes:{len(layer.table)} bits:{8 * len(layer.table)} hashes:{layer.hashes} hashwidth:64 "
+        f"capacity:{layer.capacity} size:{layer.items} ratio:{layer.error_rate:g}"
+        for layer in bloom.layers
+    ]
+
+
+@command("BF.SCANDUMP", READONLY | FAST, 3, 3)
+def bf_scandump(call: Call, argv: list[bytes]) -> Reply:
+    """BF.SCANDUMP key cursor
+
+    The next cursor and a chunk; at the end, 0 and an empty string.
+    """
+    bloom = existing(call.db.read(argv[1], Bloom), NOT_FOUND)
+    cursor = integer(argv[2], CommandError("Second argument must be numeric"))
+    if cursor == 0:
+        return [1, bloom.header()]
+    chunk = chunks.chunk_at(bloom.tables, cursor)
+    return [cursor + len(chunk) if chunk else 0, chunk]
+
+
+@command("BF.LOADCHUNK", WRITE | DENYOOM, 4, 4)
+def bf_loadchunk(call: Call, argv: list[bytes]) -> Reply:
+    """BF.LOADCHUNK key cursor chunk"""
+    _, key, word, chunk = argv
+    cursor = integer(word, CommandError("ERR Second argument must be numeric"))
+    bloom = call.db.write(key, Bloom)
+    if bloom is None and cursor == 1:
+        try:
+            return create(call, key, Bloom.from_header(chunk))
+        except ValueError:
+            raise _BAD_DATA from None
+    tables = existing(bloom, NOT_FOUND).tables
+    if cursor <= 0 or cursor < len(chunk):
+        raise _BAD_DATA
+    place = chunks.locate(tables, cursor - len(chunk))
+    if place is None:
+        raise CommandError("ERR invalid offset - no link found")
+    if not chunks.store(*place, chunk):
+        raise CommandError("ERR invalid chunk - Too big for current filter")
+    changed(call, key)
+    return OK

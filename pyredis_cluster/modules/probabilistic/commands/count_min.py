@@ -1,0 +1,128 @@
+"""The commands of count-min sketches."""
+
+from __future__ import annotations
+
+import math
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, READONLY, WRITE
+from pyredis_cluster.modules.probabilistic.commands.declaring import (
+    arity_error,
+    changed,
+    command,
+    create,
+    described,
+    existing,
+    position_of,
+    positive,
+)
+from pyredis_cluster.modules.probabilistic.types.count_min import CountMin
+from pyredis_cluster.modules.probabilistic.types.sketch import MAX_COUNTER, TooLargeError
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.numbers import floating, integer
+from pyredis_cluster.protocol.reply import OK, Reply
+
+_NO_KEY = CommandError("CMS: key does not exist")
+_NOT_A_NUMBER = CommandError("CMS: Cannot parse number")
+_OVERFLOW = CommandError("CMS: INCRBY overflow")
+
+
+def _check_missing(call: Call, key: bytes) -> None:
+    if call.db.write_any(key) is not None:
+        raise CommandError("CMS: key already exists")
+
+
+def _create(call: Call, key: bytes, width: int, depth: int) -> Reply:
+    try:
+        return create(call, key, CountMin.empty(width, depth))
+    except TooLargeError:
+        raise CommandError("CMS: Insufficient memory to create the key") from None
+
+
+def _fraction(word: bytes, error: CommandError) -> float:
+    if not 0 < (number := floating(word, error)) < 1:
+        raise error
+    return number
+
+
+@command("CMS.INITBYDIM", WRITE | DENYOOM, 4, 4)
+def cms_initbydim(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.INITBYDIM key width depth"""
+    _check_missing(call, argv[1])
+    width = positive(argv[2], CommandError("CMS: invalid width"))
+    return _create(call, argv[1], width, positive(argv[3], CommandError("CMS: invalid depth")))
+
+
+@command("CMS.INITBYPROB", WRITE | DENYOOM, 4, 4)
+def cms_initbyprob(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.INITBYPROB key error probability"""
+    _check_missing(call, argv[1])
+    width = 2 / _fraction(argv[2], CommandError("CMS: invalid overestimation value"))
+    depth = -math.log2(_fraction(argv[3], CommandError("CMS: invalid prob value")))
+    if width >= 1 << 63:
+        raise CommandError("CMS: invalid init arguments")
+    return _create(call, argv[1], math.ceil(width), math.ceil(depth))
+
+
+@command("CMS.INCRBY", WRITE | DENYOOM, 4)
+def cms_incrby(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.INCRBY key item increment [item increment ...]
+
+    For each item its new estimate, or an error if that has reached the limit of 32 bits.
+    """
+    if len(argv) % 2:
+        raise arity_error(argv)
+    sketch = existing(call.db.write(argv[1], CountMin), _NO_KEY)
+    increments = [integer(word, _NOT_A_NUMBER) for word in argv[3::2]]
+    if min(increments) < 0:
+        raise CommandError("CMS: Number cannot be negative")
+    counts = list(map(sketch.add, argv[2::2], increments))
+    changed(call, argv[1])
+    return [_OVERFLOW if count == MAX_COUNTER else count for count in counts]
+
+
+@command("CMS.QUERY", READONLY, 3)
+def cms_query(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.QUERY key item [item ...]"""
+    sketch = existing(call.db.read(argv[1], CountMin), _NO_KEY)
+    return [sketch.count(item) for item in argv[2:]]
+
+
+@command("CMS.MERGE", WRITE | DENYOOM, 4)
+def cms_merge(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.MERGE destination numkeys source [source ...] [WEIGHTS weight [weight ...]]
+
+    The sum replaces the counts of the destination.
+    """
+    target = existing(call.db.write(argv[1], CountMin), _NO_KEY)
+    count = integer(argv[2], CommandError("CMS: invalid numkeys"))
+    if count <= 0:
+        raise CommandError("CMS: Number of keys must be positive")
+    weights = _weights(argv, count)
+    sources = [existing(call.db.read(key, CountMin), _NO_KEY) for key in argv[3 : 3 + count]]
+    if any((source.width, source.depth) != (target.width, target.depth) for source in sources):
+        raise CommandError("CMS: width/depth is not equal")
+    try:
+        target.become_sum(sources, weights)
+    except OverflowError:
+        raise CommandError("CMS: MERGE overflow") from None
+    changed(call, argv[1])
+    return OK
+
+
+def _weights(argv: list[bytes], count: int) -> list[int]:
+    position = position_of(b"WEIGHTS", argv, 3)
+    if not position:
+        if len(argv) != 3 + count:
+            raise CommandError("CMS: wrong number of keys")
+        return [1] * count
+    if position != 3 + count or len(argv) != 4 + 2 * count:
+        raise CommandError("CMS: wrong number of keys/weights")
+    return [integer(word, CommandError("CMS: invalid weight value")) for word in argv[position + 1 :]]
+
+
+@command("CMS.INFO", READONLY, 2, 2)
+def cms_info(call: Call, argv: list[bytes]) -> Reply:
+    """CMS.INFO key"""
+    sketch = existing(call.db.read(argv[1], CountMin), _NO_KEY)
+    return described({b"width": sketch.width, b"depth": sketch.depth, b"count": sketch.total})

@@ -1,0 +1,112 @@
+"""Declares the commands as the real module does, and has what their handlers share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Final, TypeVar
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import (
+    READONLY,
+    Category,
+    Command,
+    CommandFlag,
+    Docs,
+    Handler,
+)
+from pyredis_cluster.execution.declarations.group import Additions
+from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
+from pyredis_cluster.modules.probabilistic import Probabilistic
+from pyredis_cluster.modules.probabilistic.types.sketch import Sketch
+from pyredis_cluster.protocol.errors import CommandError, wrong_arity
+from pyredis_cluster.protocol.numbers import integer_between
+from pyredis_cluster.protocol.reply import OK, Reply, Status
+
+_S = TypeVar("_S", bound=Sketch)
+
+commands = Additions("module")
+
+_KEYS: Final = (KeyRange(1, flags=RW | ACCESS | UPDATE),)
+_CATEGORIES: Final = {"bf": "bloom", "cf": "cuckoo"}
+"""The ACL categories of Redis 8 that differ from the prefix of their commands."""
+
+
+def command(name: str, flags: CommandFlag, least: int, most: int = 1 << 63) -> Callable[[Handler], Handler]:
+    """Declare a command whose requests have from `least` to `most` words. Only its first key is declared."""
+    name = name.lower()
+    prefix = name.partition(".")[0]
+
+    def declare(handler: Handler) -> Handler:
+        def checked(call: Call, argv: list[bytes]) -> Reply:
+            if least <= len(argv) <= most:
+                return handler(call, argv)
+            raise arity_error(argv)
+
+        docs, marked = Docs(module=Probabilistic.name), flags | CommandFlag.MODULE
+        commands.added.append(
+            Command(
+                name=name,
+                handler=checked,
+                arity=-1,
+                flags=marked,
+                categories=Category(0),
+                keys=_KEYS,
+                since="1.0.0",
+                group=commands.name,
+                tips=(),
+                docs=docs,
+            )
+        )
+        commands.since(
+            Probabilistic.since,
+            name.upper(),
+            categories=Category.READ if READONLY in flags else Category.WRITE,
+            module_categories=(_CATEGORIES.get(prefix, prefix).encode(),),
+        )
+        return handler
+
+    return declare
+
+
+def arity_error(argv: list[bytes]) -> CommandError:
+    """The error for a request with too few or too many words."""
+    return wrong_arity(argv[0].lower().decode())
+
+
+def positive(word: bytes, error: CommandError) -> int:
+    """An argument that is an integer above 0."""
+    return integer_between(word, 1, (1 << 63) - 1, error)
+
+
+def position_of(keyword: bytes, argv: list[bytes], start: int) -> int:
+    """The first position of a keyword from `start` on, or 0. The module skips the words it does not seek."""
+    return next((position for position in range(start, len(argv)) if argv[position].upper() == keyword), 0)
+
+
+def existing(value: _S | None, error: CommandError) -> _S:
+    """`value`, unless its key is missing."""
+    if value is None:
+        raise error
+    return value
+
+
+def changed(call: Call, key: bytes) -> None:
+    """Record a change. The module publishes no keyspace events."""
+    call.db.changed(key, 0, b"")
+
+
+def create(call: Call, key: bytes, value: Sketch) -> Reply:
+    """Store a new value, and return OK."""
+    call.db.put(key, value)
+    changed(call, key)
+    return OK
+
+
+def signed(number: int) -> int:
+    """A number of 64 bits as a reply shows it."""
+    return (number + (1 << 63)) % (1 << 64) - (1 << 63)
+
+
+def described(facts: Mapping[bytes, int | float | None]) -> Reply:
+    """The reply of an INFO command."""
+    return {Status(name): signed(fact) if isinstance(fact, int) else fact for name, fact in facts.items()}

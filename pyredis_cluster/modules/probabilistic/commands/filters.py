@@ -1,0 +1,28 @@
+"""What the commands of Bloom and cuckoo filters share."""
+
+from __future__ import annotations
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.modules.probabilistic.commands.declaring import arity_error
+from pyredis_cluster.modules.probabilistic.types.bloom import Bloom
+from pyredis_cluster.modules.probabilistic.types.cuckoo import Cuckoo
+from pyredis_cluster.protocol.errors import CommandError
+
+NOT_FOUND = CommandError("ERR not found")
+EXISTS = CommandError("ERR item exists")
+TOO_LARGE = CommandError("ERR Insufficient memory to create filter")
+BAD_CAPACITY = CommandError("Bad capacity")
+UNKNOWN_ARGUMENT = CommandError("Unknown argument received")
+
+
+def members(call: Call, key: bytes, kind: type[Bloom | Cuckoo]) -> Bloom | Cuckoo | tuple[()]:
+    """The filter at `key`. A key of another type counts as empty, like a missing one."""
+    value = call.db.read_any(key)
+    return value if isinstance(value, kind) else ()
+
+
+def next_word(words: list[bytes], argv: list[bytes]) -> bytes:
+    """Take the first of `words`, which are the rest of an INSERT request. An item must be left."""
+    if len(words) < 2:
+        raise arity_error(argv)
+    return words.pop(0)

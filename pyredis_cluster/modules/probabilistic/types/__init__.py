@@ -1,0 +1,1 @@
+"""The values, one file for each type. They know nothing of requests and replies."""
