@@ -1,15 +1,21 @@
 """In a cluster, an index is on all primaries, and a query to any node covers all shards."""
 
 import struct
+from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
 import pytest
+from redis import ConnectionError as RedisConnectionError
 from redis import RedisCluster
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from pyredis_cluster import Cluster, Server
+from pyredis_cluster.modules.search.requests.searching import SearchRequest
 from pyredis_cluster.protocol.slots import key_slot
 from tests.modules import random_search
 from tests.modules.recorded import Talk, notation
+from tests.support.replicating import wait_until
 from tests.support.up import up_with_faults
 
 pytestmark = pytest.mark.slow
@@ -71,6 +77,64 @@ def test_the_first_command_after_a_join_may_be_a_change(cluster):
     assert [ask(node, "DBSIZE") for node in cluster.primaries] == [":0"] * 4
 
 
+def test_a_newcomer_deletes_its_documents_too(cluster):
+    fill(cluster)
+    new = cluster.add_node()
+    cluster.move_slots([key_slot(b"doc:1")], new)
+    assert ask(cluster.primaries[0], "FT.DROPINDEX", "index", "DD") == "+OK"
+    assert ask(new, "DBSIZE") == ":0"
+
+
+def test_a_newcomer_checks_the_rights_to_an_index(cluster):
+    fill(cluster)
+    with Talk(cluster.add_node().port) as talk:
+        talk.ask("ACL", "SETUSER", "default", "resetkeys", "~other:*")
+        assert notation(talk.ask(*COUNTING)).startswith("-NOPERM")
+
+
+def test_documents_count_once_while_their_slots_move(cluster):
+    fill(cluster)
+    with ThreadPoolExecutor(1) as pool, Talk(cluster.primaries[0].port) as talk:
+        slots = [key_slot(b"doc:%d" % number) for number in range(30)]
+        moving, replies = pool.submit(cluster.move_slots, slots, cluster.primaries[1]), []
+        while not moving.done():
+            replies.append(notation(talk.ask(*COUNTING)))
+        moving.result()
+    assert set(replies) == {"[:30]"}
+
+
+def test_the_copies_of_an_atomic_migration_do_not_count(cluster):
+    fill(cluster)
+    cluster.half_migrate("doc:1", atomic=True)
+    assert ask(cluster.primaries[0], *COUNTING) == "[:30]"
+    assert "+num_docs :30 " in ask(cluster.primaries[0], "FT.INFO", "index")
+
+
+def test_all_nodes_answer_right_after_a_failover(cluster):
+    fill(cluster)
+    cluster.fail_over(cluster.replicas[0])
+    assert {ask(node, *COUNTING) for node in cluster.nodes} == {"[:30]"}
+
+
+def test_a_change_waits_for_a_shard_whose_writes_are_paused(cluster):
+    fill(cluster, 1)
+    asked, paused, other = cluster.primaries
+    ask(paused, "CLIENT", "PAUSE", 60_000, "WRITE")
+    with ThreadPoolExecutor(1) as pool:
+        dropping = pool.submit(ask, asked, "FT.DROPINDEX", "index")
+        wait_until(lambda: dropping.done() or paused.client().info("clients")["blocked_clients"])
+        assert ask(other, *COUNTING) == "[:1]"
+        ask(paused, "CLIENT", "UNPAUSE")
+        assert dropping.result() == "+OK"
+
+
+def test_a_failing_merge_leaves_no_client_waiting(cluster, monkeypatch):
+    fill(cluster, 1)
+    monkeypatch.setattr(SearchRequest, "reply", lambda *_: 1 / 0)
+    with pytest.raises(RedisConnectionError):
+        cluster.primaries[0].client(retry=Retry(NoBackoff(), 0), socket_timeout=5).execute_command(*COUNTING)
+
+
 @pytest.mark.parametrize("fault", ["kill", "pause"])
 def test_a_shard_that_is_down_gives_an_error_until_it_is_replaced(cluster, fault):
     fill(cluster)
@@ -88,7 +152,7 @@ def test_transactions_cannot_wait_for_shards_and_clients_cannot_pose_as_nodes(cl
         talk.ask("MULTI")
         talk.ask(*COUNTING)
         assert notation(talk.ask("EXEC")) == "[-Cannot perform `FT.SEARCH`: Cannot block]"
-        assert b"only for the other nodes" in talk.ask("_FT.SHARD", "[]", "FT.DROPINDEX", "index").text
+        assert b"only for the other nodes" in talk.ask("_FT.SHARD", "FT.DROPINDEX", "index").text
 
 
 @pytest.mark.parametrize("version", ["7.2", "8.6"])

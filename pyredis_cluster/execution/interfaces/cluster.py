@@ -43,6 +43,10 @@ class Cluster(Protocol):
     def is_replica(self) -> bool:
         """Whether this node is a replica."""
 
+    @property
+    def slot_count(self) -> int:
+        """The number of slots that this node owns."""
+
     def primaries(self) -> list[str] | None:
         """The sorted ids of the primaries, except failed ones without slots. None if a slot has no owner."""
 

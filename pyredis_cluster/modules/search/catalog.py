@@ -31,6 +31,8 @@ class Catalog:
         self.cursors = Cursors()
         self.is_newcomer = True
         """Whether this node has yet to learn which indexes its cluster has."""
+        self.moves: dict[str, int] = {}
+        """For each primary, how often keys had moved to or from it when this node last asked it."""
         self._changed_key: bytes | None = None
         """A command may report its key several times, so the key is indexed when another one is reported."""
 

@@ -342,6 +342,10 @@ class ClusterDriver(Cluster):
     def my_shard_id(self) -> str:
         return self.core.my_shard_id
 
+    @property
+    def slot_count(self) -> int:
+        return self._cluster.myself.slot_count
+
     def primaries(self) -> list[str] | None:
         """The sorted ids of the primaries, except failed ones without slots. None if a slot has no owner."""
         known = [node for node in self._cluster.nodes.values() if node.is_primary and not node.in_handshake]

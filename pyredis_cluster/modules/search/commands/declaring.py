@@ -3,18 +3,26 @@
 Such a command has two functions. Its *part* runs on each primary, and returns plain data. Its *merge* runs on
 the node that the client has asked, and makes the reply of all parts. One server is a cluster of one shard.
 
-A node asks the others with `_FT.SHARD definitions command …`. A primary that has joined later answers that it
-is a newcomer, and is asked again with the requests that define the indexes of another one.
+A node asks the others with `_FT.SHARD command …`, or with `_FT.SHARDCHANGE`, which waits while writes are
+paused. It asks again if one of them has yet to learn the definitions, or if keys or slots have moved.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, TypeVar
 
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.declarations.command import DENYOOM, NONE, READONLY, WRITE, CommandFlag
+from pyredis_cluster.execution.declarations.command import (
+    DENYOOM,
+    MAY_REPLICATE,
+    NONE,
+    READONLY,
+    WRITE,
+    CommandFlag,
+)
 from pyredis_cluster.execution.modules import ModuleCommands
 from pyredis_cluster.execution.waiting.later_reply import LaterReply
 from pyredis_cluster.modules.search import Search, portable
@@ -22,6 +30,7 @@ from pyredis_cluster.modules.search.catalog import Catalog
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
+from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 commands = ModuleCommands(Search.name, categories=(b"search",))
 
@@ -30,9 +39,13 @@ Merge = Callable[[Call, list[bytes], list[Any]], Reply]
 
 UNKNOWN_INDEX: Final = b"Unknown index name"
 CHANGES: Final = WRITE | DENYOOM
-_SHARD: Final = b"_FT.SHARD"
-_DEFINITIONS: Final = b"DEFINITIONS"
-_UNDEFINED: Final = b""
+_SHARD, _SHARD_CHANGE = b"_FT.SHARD", b"_FT.SHARDCHANGE"
+_NOTHING, _DEFINITIONS, _LEARN = b"NOTHING", b"DEFINITIONS", b"LEARN"
+_MOVING: Final = (b"migrate", b"restore-asking")
+_MOST_ATTEMPTS: Final = 50
+_UNSETTLED: Final = CommandError(
+    "TRYAGAIN Could not distribute command: slots or keys are changing their node"
+)
 _NO_PERMISSION: Final = CommandError("NOPERM User does not have the required permissions to query the index")
 _UNCOVERED: Final = CommandError("CLUSTERDOWN Could not distribute command: some slots have no node")
 
@@ -69,6 +82,7 @@ class _Command:
     merge: Merge
     arity: int
     has_index: bool
+    changes: bool
 
 
 _COMMANDS: Final[dict[bytes, _Command]] = {}
@@ -88,7 +102,9 @@ def on_shards(
     """Declare the command whose part is the decorated function."""
 
     def declare(part: PartOf) -> PartOf:
-        command = _COMMANDS[name.encode()] = _Command(part, merge, arity, syntax.startswith("index"))
+        command = _COMMANDS[name.encode()] = _Command(
+            part, merge, arity, syntax.startswith("index"), WRITE in flags
+        )
         declared = commands.command(
             name, arity=arity, flags=flags, since=since, syntax=syntax, summary=summary
         )
@@ -100,103 +116,157 @@ def on_shards(
 
 def _run(command: _Command, call: Call, argv: list[bytes]) -> Reply:
     cluster, session = call.server.cluster, call.session
-    if command.has_index:
-        _check_permission(call, argv[1])
-    if cluster is None or session.obeys or (primaries := cluster.primaries()) == [cluster.my_id]:
+    _check_permission(command, call, argv)
+    if cluster is None or session.obeys or _primaries(call) == [cluster.my_id]:
         return command.merge(call, argv, [command.part(call, argv)])
-    if primaries is None:
-        raise _UNCOVERED
     if session.deny_blocking:
         raise CommandError(b"Cannot perform `%b`: Cannot block" % argv[0])
-    _Coordination(command, call, argv, primaries).go_on(None)
+    _Coordination(command, call, argv).go_on(None)
     return NO_REPLY
 
 
-def _check_permission(call: Call, name: bytes) -> None:
+def _primaries(call: Call) -> list[str]:
+    assert call.server.cluster is not None
+    if (primaries := call.server.cluster.primaries()) is None:
+        raise _UNCOVERED
+    return primaries
+
+
+def _check_permission(command: _Command, call: Call, argv: list[bytes]) -> None:
     """Redis 8 lets only those use an index who may read all keys with its prefixes."""
     catalog, user = catalog_of(call), call.session.user
-    if user.allows_everything or not catalog.settings.is_redis_8 or call.session.obeys:
+    if not command.has_index or user.allows_everything or call.session.obeys:
         return
-    for index in catalog.indexes.values():
-        is_meant = name in (index.definition.name, *index.definition.aliases)
+    for index in catalog.indexes.values() if catalog.settings.is_redis_8 else ():
+        is_meant = argv[1] in (index.definition.name, *index.definition.aliases)
         if is_meant and not all(map(user.may_read_prefix, index.definition.prefixes)):
             raise _NO_PERMISSION
+
+
+class _Answer(NamedTuple):
+    """What a primary sends. `moves` is a number that changes whenever MIGRATE takes or brings keys."""
+
+    part: Any
+    is_newcomer: bool
+    slot_count: int
+    moves: int
+
+
+_Answers = dict[str, _Answer]
+_T = TypeVar("_T")
+_Rounds = Generator[tuple[Sequence[str], list[bytes]], list[object], _T]
+"""Yields nodes and a request for them, and gets their replies."""
 
 
 class _Coordination:
     """One command that waits for the shards."""
 
-    def __init__(self, command: _Command, call: Call, argv: list[bytes], primaries: list[str]) -> None:
-        self._call = call
+    def __init__(self, command: _Command, call: Call, argv: list[bytes]) -> None:
+        self._command, self._call, self._argv = command, call, argv
         self._later = LaterReply(call, argv, call.server.monotonic_ns())
-        self._rounds = self._all_rounds(command, argv, primaries)
+        self._rounds = self._all_rounds()
 
     def go_on(self, replies: Any) -> None:
         """Take the replies of the last round, and begin the next one or send the reply."""
+        host = self._call.server.host
         try:
-            nodes, request = self._rounds.send(replies and list(map(_answer, replies)))
-        except StopIteration as end:
-            self._later.finish(end.value)
-        except CommandError as error:
-            self._later.finish(error)
+            try:
+                host.ask_nodes(*self._rounds.send(replies), self.go_on)
+            except StopIteration as end:
+                self._later.finish(end.value)
+            except CommandError as error:
+                self._later.finish(error)
+        except Exception as failure:
+            host.handler_failed(self._later.session, failure)
+
+    def _all_rounds(self) -> _Rounds[Reply]:
+        command, call, argv, catalog = self._command, self._call, self._argv, catalog_of(self._call)
+        for _ in range(_MOST_ATTEMPTS):
+            moves_before = catalog.moves
+            # A change can run only once, so it waits until all shards are ready for it.
+            request = [_SHARD_CHANGE, _NOTHING] if command.changes else [_SHARD, *argv]
+            answers = yield from _ask(_primaries(call), request)
+            catalog.moves = {node: each.moves for node, each in answers.items() if each.moves}
+            if any(each.is_newcomer for each in answers.values()):
+                yield from _teach_newcomers(answers)
+                _check_permission(command, call, argv)  # This node may have been one of them.
+            elif _cover_all_slots(answers) and (command.changes or catalog.moves == moves_before):
+                break
         else:
-            self._call.server.host.ask_nodes(nodes, request, self.go_on)
-
-    def _all_rounds(
-        self, command: _Command, argv: list[bytes], primaries: list[str]
-    ) -> Generator[tuple[Sequence[str], list[bytes]], list[list[Any]], Reply]:
-        answers = dict(zip(primaries, (yield primaries, [_SHARD, _UNDEFINED, *argv]), strict=True))
-        newcomers = [node for node, answer in answers.items() if not answer]
-        if newcomers:
-            teachers, definitions = [node for node in primaries if node not in newcomers][:1], []
-            if teachers:
-                [[definitions]] = yield teachers, [_SHARD, portable.encoded([]), _DEFINITIONS]
-            # The others have run the command. If it has changed their definitions, that is all that it takes.
-            is_done = bool(teachers) and WRITE in self._call.server.table.commands[argv[0].lower()].flags
-            request = [_SHARD, portable.encoded(definitions), *([_DEFINITIONS] if is_done else argv)]
-            later = zip(newcomers, (yield newcomers, request), strict=True)
-            answers |= {node: [] if is_done else answer for node, answer in later}
-        return command.merge(self._call, argv, [part for answer in answers.values() for part in answer])
+            raise _UNSETTLED
+        if command.changes:
+            answers = yield from _ask_each(list(answers), [_SHARD_CHANGE, *argv])
+        return command.merge(call, argv, [each.part for each in answers.values()])
 
 
-def _answer(reply: object) -> list[Any]:
-    """The part in a shard's reply, as a list that is empty for a newcomer. Raises CommandError."""
-    if isinstance(reply, CommandError):
-        raise reply
-    try:
-        answer: list[Any] = portable.decoded(reply if isinstance(reply, bytes) else b"")
-    except ValueError:
-        raise CommandError("ERR A shard has sent a reply that this node does not understand") from None
-    return answer
+def _cover_all_slots(answers: _Answers) -> bool:
+    return sum(each.slot_count for each in answers.values()) == SLOT_COUNT
 
 
-@commands.command(
-    _SHARD.decode(),
-    arity=-3,
-    flags=NONE,
-    syntax="definitions command [arg [arg ...]]",
-    summary="Runs the part of a command that concerns this shard. Only for other nodes.",
-)
-def shard(call: Call, argv: list[bytes]) -> Reply:
-    """_FT.SHARD definitions command [arg ...]
+def _teach_newcomers(answers: _Answers) -> _Rounds[None]:
+    newcomers = [node for node, each in answers.items() if each.is_newcomer]
+    definitions = []
+    if teacher := next((node for node in answers if node not in newcomers), None):
+        definitions = (yield from _ask_each([teacher], [_SHARD, _DEFINITIONS]))[teacher].part
+    yield from _ask(newcomers, [_SHARD_CHANGE, _LEARN, portable.encoded(definitions)])
 
-    The encoded list with the part's result, or an empty one if this node first needs the `definitions`.
+
+def _ask(nodes: Sequence[str], request: list[bytes]) -> _Rounds[_Answers]:
+    """The answers of those nodes that are still primaries. Raises CommandError."""
+    replies = zip(nodes, (yield nodes, request), strict=True)
+    return {node: _Answer(*_decoded(reply)) for node, reply in replies if reply is not None}
+
+
+def _ask_each(nodes: Sequence[str], request: list[bytes]) -> _Rounds[_Answers]:
+    """The same, but an error if one of the nodes has become a replica."""
+    answers = yield from _ask(nodes, request)
+    if len(answers) < len(nodes):
+        raise _UNSETTLED
+    return answers
+
+
+def _decoded(data: object) -> list[Any]:
+    """The list in what another node has sent. Raises CommandError, also if that is what it has sent."""
+    if isinstance(data, CommandError):
+        raise data
+    with suppress(ValueError):
+        if isinstance(data, bytes) and isinstance(found := portable.decoded(data), list):
+            return found
+    raise CommandError("ERR Another node has sent data that this node does not understand")
+
+
+def _shard(call: Call, argv: list[bytes]) -> Reply:
+    """_FT.SHARD command [arg ...], _FT.SHARDCHANGE command [arg ...]
+
+    The encoded `_Answer`, or null from a replica. A newcomer runs no command. In place of one, NOTHING asks
+    only for the rest of the answer, DEFINITIONS for the requests that make the indexes, and LEARN runs these.
     """
     catalog, cluster = catalog_of(call), call.server.cluster
     if cluster is None or (cluster.internal_secret and not call.session.is_internal):
-        raise CommandError("ERR _FT.SHARD is only for the other nodes of a cluster")
+        raise CommandError(b"ERR %b is only for the other nodes of a cluster" % argv[0].upper())
     if cluster.is_replica:
-        raise CommandError(
-            "TRYAGAIN A shard has a new primary, which the node that was asked does not know yet"
-        )
-    if catalog.is_newcomer and argv[1] == _UNDEFINED:
-        return portable.encoded([])
-    for request in _answer(argv[1]) if catalog.is_newcomer else ():
-        _part(call, request)
-    catalog.is_newcomer = False
-    return portable.encoded(
-        [catalog.restoring_requests() if argv[2] == _DEFINITIONS else _part(call, argv[2:])]
-    )
+        return None
+    part = None
+    if argv[1] == _DEFINITIONS:
+        part = catalog.restoring_requests()
+    elif argv[1] == _LEARN:
+        for request in _decoded(argv[-1]) if catalog.is_newcomer else ():
+            _part(call, request)
+        catalog.is_newcomer = False
+    elif argv[1] != _NOTHING and not catalog.is_newcomer:
+        part = _part(call, argv[1:])
+    moves = sum(entry.calls for name in _MOVING if (entry := call.server.table.find_declared([name])))
+    return portable.encoded(_Answer(part, catalog.is_newcomer, cluster.slot_count, moves))
+
+
+for _name, _flags in (_SHARD, NONE), (_SHARD_CHANGE, MAY_REPLICATE):
+    commands.command(
+        _name.decode(),
+        arity=-2,
+        flags=_flags,
+        syntax="command [arg [arg ...]]",
+        summary="Runs the part of a command that concerns this shard. Only for other nodes.",
+    )(_shard)
 
 
 def _part(call: Call, argv: list[bytes]) -> Any:

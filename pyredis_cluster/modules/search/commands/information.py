@@ -168,8 +168,9 @@ def info(call: Call, argv: list[bytes]) -> dict[str, Any]:
     """
     index = index_of(call, argv[1])
     vectors = [table for table in index.tables.values() if isinstance(table, Vectors)]
+    hidden = call.keyspace.hidden  # The source of these keys still counts them.
     counts: dict[str | bytes, int] = {
-        "num_docs": len(index.documents),
+        "num_docs": len(index.documents) - (sum(map(hidden.hides, index.numbers)) if hidden else 0),
         "max_doc_id": index.last_number,
         "num_terms": len(index.terms.documents),
         "num_records": len(index.terms) + sum(map(len, index.tables.values())),
