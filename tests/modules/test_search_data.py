@@ -237,3 +237,17 @@ def test_damaged_definitions_are_refused_or_usable():
         else:
             module.catalog.rebuild()
     assert 500 < refused < 1500
+
+
+def test_redis_8_6_replies_as_the_tests_of_redis_py_expect():
+    harness = Harness(redis_version="8.6")
+    harness.run("FT.CREATE i SCHEMA t TEXT g TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2")
+    harness.run("HSET a t word g red v aaaa")
+    assert float(harness.run("FT.SEARCH i @g:{red} NOCONTENT WITHSCORES")[2]) == 0
+    assert float(harness.run("FT.SEARCH i word NOCONTENT WITHSCORES SCORER TFIDF")[2]) == 1
+    reply = str(
+        harness.run("FT.HYBRID i SEARCH word VSIM @v $q COMBINE RRF 2 YIELD_SCORE_AS both PARAMS 2 q aaaa")
+    )
+    assert "both" in reply
+    assert "__score" not in reply
+    assert "Syntax error" in str(harness.run("FT.SEARCH", "i", "@g:(@n:[0 1])", "DIALECT", "2"))

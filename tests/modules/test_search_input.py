@@ -2,11 +2,13 @@
 
 import os
 import re
+from functools import cache
 from random import Random
 
 import pytest
 
 from pyredis_cluster.modules.search import Search
+from pyredis_cluster.modules.search.text.words import distances_of_prefixes
 from pyredis_cluster.protocol.words import split_words
 from tests.modules.recorded import TRANSCRIPTS, sections_of
 from tests.support.inprocess import Harness
@@ -66,6 +68,23 @@ def test_damaged_requests_of_the_transcripts(version):
             ["FT.CREATE", "j", "LANGUAGE", "chinese", "SCHEMA", "t", "TEXT"],
             "LANGUAGE chinese is not supported",
         ),
+        (
+            ["FT.AGGREGATE", "i", "*", "APPLY", "split('a,b')", "AS", "x", "GROUPBY", "21", *["@x"] * 21],
+            "limited to 1000000 groups",
+        ),
+        (
+            [
+                "FT.AGGREGATE",
+                "i",
+                "*",
+                "APPLY",
+                "'a'",
+                "AS",
+                "x",
+                *["APPLY", "format('%s%s', @x, @x)", "AS", "x"] * 25,
+            ],
+            "format are limited to 16777216 bytes",
+        ),
         (["FT.ADD", "i", "a", "1", "FIELDS", "t", "x"], "FT.ADD is not supported"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -79,6 +98,27 @@ def test_the_deepest_query_runs(harness):
     assert harness.run("FT.SEARCH", "i", query, "NOCONTENT", "WITHSCORES", "EXPLAINSCORE", "DIALECT", "2")[
         :2
     ] == [1, b"a"]
+
+
+def test_a_long_fuzzy_term_takes_linear_time(harness):
+    harness.run("HSET", "long", "t", "ab" * 15_000)
+    assert harness.run("FT.SEARCH", "i", "%%" + "ba" * 15_000 + "%%", "NOCONTENT") == [1, b"long"]
+
+
+def test_edit_distances_are_those_of_the_definition():
+    @cache
+    def distance(first, second):
+        if not first or not second:
+            return len(first + second)
+        replacing = distance(first[1:], second[1:]) + (first[0] != second[0])
+        return min(replacing, distance(first[1:], second) + 1, distance(first, second[1:]) + 1)
+
+    random = Random(1)
+    for _ in range(3000):
+        wanted, text = ("".join(random.choices("ab", k=random.randrange(9))) for _ in range(2))
+        most = random.randint(1, 4)
+        for length, found in enumerate(distances_of_prefixes(wanted, text, most)):
+            assert min(found, most + 1) == min(distance(wanted, text[:length]), most + 1)
 
 
 def test_a_pattern_stands_for_200_terms_at_most(harness):

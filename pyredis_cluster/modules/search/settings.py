@@ -66,6 +66,8 @@ class Settings:
         """The values that FT.CONFIG has set, in versions without the directives."""
         self.version = config.version
         self.is_redis_8 = has(config.version, REDIS_8)
+        self.scores_only_words = has(config.version, "8.4.0")
+        """Whether BM25STD leaves out tags, and TFIDF vectors."""
 
     def _value(self, option: bytes) -> object:
         directive = OPTIONS[option]

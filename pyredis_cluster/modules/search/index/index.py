@@ -49,7 +49,7 @@ _LIBRARIES: Final = {b"PHONETIC": "metaphone", b"GEOSHAPE": "shapely"}
 class Document:
     """An indexed key. `length` and `highest_frequency` are those of its terms, and serve the scorers.
 
-    As in the real module, each vector adds 1 to the highest frequency.
+    Before Redis 8.4, each vector adds 1 to the highest frequency.
     """
 
     key: bytes
@@ -207,10 +207,11 @@ class Index:
         self.terms.put(number, terms)
         self.total_length += postings.length
         highest = max([posting.frequency for posting in terms.values()], default=0)
-        highest = max(highest + sum(isinstance(self.tables.get(name), Vectors) for name in values), 1)
+        if not self.settings.scores_only_words:
+            highest += sum(isinstance(self.tables.get(name), Vectors) for name in values)
         payload = self._special(content, b"PAYLOAD_FIELD")
         self.documents[number] = Document(
-            key, self._score(content), payload, postings.length, highest, sortables
+            key, self._score(content), payload, postings.length, max(highest, 1), sortables
         )
         self._note_deadline(key, number)
 

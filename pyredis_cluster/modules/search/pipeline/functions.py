@@ -13,6 +13,8 @@ from pyredis_cluster.modules.search.pipeline.dates import Date, date_of, formatt
 from pyredis_cluster.modules.search.pipeline.values import Value, number_of, plain, text_of
 from pyredis_cluster.protocol.errors import CommandError
 
+MAX_FORMATTED_BYTES: Final = 16 << 20
+
 
 class Function(NamedTuple):
     """A function with the fewest and most arguments that it takes."""
@@ -70,6 +72,8 @@ def _substring(value: Value, offset: Value, length: Value) -> Value:
 
 
 def _format(template: Value, *values: Value) -> Value:
+    if sum(len(text_of(each)) for each in (template, *values)) > MAX_FORMATTED_BYTES:
+        raise CommandError(f"The arguments of format are limited to {MAX_FORMATTED_BYTES} bytes")
     left = iter(values)
 
     def filled(found: re.Match[bytes]) -> bytes:
@@ -94,7 +98,10 @@ def _split(value: Value, separators: Value = b",", stripped: Value = b" ") -> Va
 
 def _contains(value: Value, part: Value) -> Value:
     text, wanted = _text(value, "contains"), _text(part, "contains", 1)
-    return float(sum(text.startswith(wanted, at) for at in range(len(text) + 1)))
+    count, at = 0, -1
+    while (at := text.find(wanted, at + 1)) >= 0:  # Occurrences may overlap.
+        count += 1
+    return float(count)
 
 
 def _starts_with(value: Value, start: Value) -> Value:

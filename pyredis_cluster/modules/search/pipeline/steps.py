@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cmp_to_key
@@ -11,11 +12,13 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.modules.search.pipeline.expressions import Expression
 from pyredis_cluster.modules.search.pipeline.reducers import Reducer
 from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, is_true, plain
+from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
     from pyredis_cluster.system import Random
 
 DEFAULT_LIMIT: Final = 10
+MAX_GROUPS: Final = 1_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +97,10 @@ class Run:
     def _grouped(self, step: Group, rows: Iterable[Row]) -> list[Row]:
         groups: dict[object, tuple[tuple[Value, ...], list[Row]]] = {}
         for row in rows:
-            for values in product(*[_elements(row.get(key)) for key in step.keys]):
+            choices = [_elements(row.get(key)) for key in step.keys]
+            if max(math.prod(map(len, choices)), len(groups) + 1) > MAX_GROUPS:
+                raise CommandError(f"GROUPBY is limited to {MAX_GROUPS} groups")
+            for values in product(*choices):
                 groups.setdefault(identity_of(list(values)), (values, []))[1].append(row)
         return [
             dict(zip(step.keys, values, strict=True))

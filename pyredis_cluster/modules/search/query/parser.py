@@ -237,11 +237,11 @@ class _Parser:
             return self._checked(self._conditions.tags(names[0]), first)
         if len(names) == 1 and tokens.accept("["):
             return self._checked(self._conditions.bracketed(names[0]), first)
-        for name in names:
-            self._check_field(name, Kind.TEXT, first)
         self._is_in_field = not self._is_first_dialect
         node = self._list(self._unary) if self._is_first_dialect else self._operand()
         self._is_in_field = False
+        for name in names:
+            self._check_field(name, Kind.TEXT, first)
         if node is not None:
             narrow(node, names)
         return node

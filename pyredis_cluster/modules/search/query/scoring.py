@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import ClassVar, Final
 
 from pyredis_cluster.modules.search.index.index import Document, Index
-from pyredis_cluster.modules.search.query.matches import BonusMatch, Match, TagMatch, UnionMatch
+from pyredis_cluster.modules.search.query.matches import BonusMatch, Match, TagMatch, TermMatch, UnionMatch
 from pyredis_cluster.protocol.errors import CommandError
 
 Explanation = str | list["Explanation"]
@@ -33,6 +33,7 @@ class Scorer:
         self._count = len(index.documents)
         self._average_length = index.total_length / max(self._count, 1)
         self._payload = payload
+        self._scores_only_words = index.settings.scores_only_words
         self._rarity = cache(self._rarity_of)
         # The documents of KNN are scored as its filter scores them.
         self._root = root.parts[0] if root.label == "VECTOR" and root.parts else root
@@ -152,6 +153,8 @@ class _Bm25(Scorer):
         return rarity * frequency * (_K1 + 1) / (frequency + _K1 * (1 - _B + _B * length))
 
     def _rarity_of(self, match: TagMatch) -> float:
+        if self._scores_only_words and not isinstance(match, TermMatch):
+            return 0.0
         return math.log(1 + (self._count - match.total + 0.5) / (match.total + 0.5))
 
     def _scaled(self, total: float, number: int, document: Document) -> float:

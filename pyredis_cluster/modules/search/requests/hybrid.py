@@ -172,9 +172,12 @@ class HybridRequest:
         )
 
     def _shown(self, row: Row) -> dict[bytes, Reply]:
-        """With a LOAD, a row has its key and its score only if they are loaded."""
+        """Unless they are loaded, a LOAD hides the key and the score, and an alias hides the score."""
         plan = self._plan
-        hidden = {KEY, SCORE} - {each.name for each in plan.wanted} if plan.wanted or plan.loads_all else ()
+        hidden = {KEY, SCORE} if plan.wanted or plan.loads_all else set()
+        if self._aliases.get(_COMBINED, SCORE) != SCORE:
+            hidden.add(SCORE)
+        hidden -= {each.name for each in plan.wanted}
         return shown({name: value for name, value in row.items() if name not in hidden})
 
 

@@ -74,12 +74,19 @@ def edit_distance(first: str, second: str, most: int) -> int:
 
 
 def distances_of_prefixes(wanted: str, text: str, most: int) -> list[int]:
-    """The distance of `wanted` from each prefix of `text`. Those above `most` are not exact."""
+    """The distance of `wanted` from each prefix of `text`. Those above `most` are not exact.
+
+    O(length * `most`): only prefixes of about the right length can be near enough.
+    """
     row = list(range(len(text) + 1))
     for length, letter in enumerate(wanted, 1):
-        above, row = row, [length]
-        for at, other in enumerate(text):
-            row.append(min(above[at] + (letter != other), above[at + 1] + 1, row[at] + 1))
-        if min(row) > most:
-            break
+        first, last = max(length - most - 1, 0), min(length + most, len(text))
+        if first > last:
+            return [most + 1] * len(row)
+        diagonal, row[first] = row[first], length
+        for at in range(first, last):
+            nearest = min(diagonal + (letter != text[at]), row[at + 1] + 1, row[at] + 1)
+            diagonal, row[at + 1] = row[at + 1], nearest
+        if min(row[first : last + 1]) > most:
+            return [most + 1] * len(row)
     return row
