@@ -85,6 +85,18 @@ def test_a_newcomer_deletes_its_documents_too(cluster):
     assert ask(new, "DBSIZE") == ":0"
 
 
+def test_what_a_newcomer_learns_reaches_its_replica(cluster):
+    fill(cluster)
+    new = cluster.add_node()
+    replica = cluster.add_node(replica_of=new)
+    cluster.wait_ready()
+    assert ask(new, "FT.ALIASADD", "alias", "index") == "+OK"
+    cluster.wait_ready()
+    cluster.move_slots([key_slot(b"doc:1")], new)
+    cluster.fail_over(replica)
+    assert ask(replica, "FT.SEARCH", "alias", "*", "LIMIT", 0, 0) == "[:30]"
+
+
 def test_a_newcomer_checks_the_rights_to_an_index(cluster):
     fill(cluster)
     with Talk(cluster.add_node().port) as talk:

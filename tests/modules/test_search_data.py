@@ -251,3 +251,13 @@ def test_redis_8_6_replies_as_the_tests_of_redis_py_expect():
     assert "both" in reply
     assert "__score" not in reply
     assert "Syntax error" in str(harness.run("FT.SEARCH", "i", "@g:(@n:[0 1])", "DIALECT", "2"))
+
+
+def test_a_cursor_that_was_opened_through_an_alias_belongs_to_the_index():
+    harness = Harness(**SEARCH)
+    for request in "FT.CREATE i SCHEMA t TEXT", "FT.ALIASADD alias i", "HSET a t x":
+        harness.run(request)
+    _, cursor = harness.run("FT.AGGREGATE alias * WITHCURSOR COUNT 1")
+    assert cursor
+    harness.run("FT.DROPINDEX i")
+    assert "Cursor not found" in str(harness.run(f"FT.CURSOR READ alias {cursor}"))

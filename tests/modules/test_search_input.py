@@ -121,6 +121,13 @@ def test_edit_distances_are_those_of_the_definition():
             assert min(found, most + 1) == min(distance(wanted, text[:length]), most + 1)
 
 
+def test_lists_of_lists_cannot_grow_without_end(harness):
+    copy = f"APPLY split('{','.join(map(str, range(1000)))}') AS k GROUPBY 1 @k REDUCE FIRST_VALUE 1 @x AS x"
+    step = f"{copy} GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @x 1000 AS x "
+    reply = harness.run(*f"FT.AGGREGATE i * APPLY 1 AS x {step * 2}".split())
+    assert "limited to 1000000 elements" in str(reply)
+
+
 def test_a_pattern_stands_for_200_terms_at_most(harness):
     for number in range(250):
         harness.run("HSET", f"key{number}", "t", f"term{number}")

@@ -39,13 +39,17 @@ class Catalog:
     def find(self, name: bytes) -> Index | None:
         """The index with this name or alias, brought up to date."""
         self.catch_up()
-        aliased = (index for index in self.indexes.values() if name in index.definition.aliases)
-        index = self.indexes.get(name) or next(aliased, None)
+        index = self.indexes.get(self.real_name(name))
         if index is not None:
             index.drop_expired()
             index.used_ms = self._db.keyspace.now_ms
             index.uses += 1
         return index
+
+    def real_name(self, name: bytes) -> bytes:
+        """The name of the index that an alias stands for. Any other name stays as it is."""
+        aliased = (real for real, index in self.indexes.items() if name in index.definition.aliases)
+        return name if name in self.indexes else next(aliased, name)
 
     def catch_up(self) -> None:
         """Index the last change, and drop the TEMPORARY indexes whose time is over, with their keys."""

@@ -137,10 +137,9 @@ def _check_permission(command: _Command, call: Call, argv: list[bytes]) -> None:
     catalog, user = catalog_of(call), call.session.user
     if not command.has_index or user.allows_everything or call.session.obeys:
         return
-    for index in catalog.indexes.values() if catalog.settings.is_redis_8 else ():
-        is_meant = argv[1] in (index.definition.name, *index.definition.aliases)
-        if is_meant and not all(map(user.may_read_prefix, index.definition.prefixes)):
-            raise _NO_PERMISSION
+    index = catalog.indexes.get(catalog.real_name(argv[1])) if catalog.settings.is_redis_8 else None
+    if index is not None and not all(map(user.may_read_prefix, index.definition.prefixes)):
+        raise _NO_PERMISSION
 
 
 class _Answer(NamedTuple):

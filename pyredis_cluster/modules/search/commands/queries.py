@@ -43,10 +43,9 @@ def _reply(call: Call, index: bytes, request: SearchRequest | AggregateRequest, 
     aggregation = Aggregation(request, parts, call.server.random)
     if request.read_count is None:
         return aggregation.reply(call.resp)
-    cursors = catalog_of(call).cursors
-    return cursors.read(
-        cursors.open(index, aggregation, call.now_ms, call.server.random), 0, call.resp, call.now_ms
-    )
+    catalog = catalog_of(call)
+    number = catalog.cursors.open(catalog.real_name(index), aggregation, call.now_ms, call.server.random)
+    return catalog.cursors.read(number, 0, call.resp, call.now_ms)
 
 
 def _merge(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:

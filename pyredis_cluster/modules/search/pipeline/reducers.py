@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Random
 
 _LARGEST_SAMPLE: Final = 1000
+MAX_ELEMENTS: Final = 1_000_000
 Reduce = Callable[[Sequence[Row], "Random"], Value]
 
 
@@ -79,7 +80,7 @@ def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
     if function in _OF_NUMBERS:
         return lambda rows, _: _OF_NUMBERS[function](_numbers(rows, source))
     if function == b"TOLIST":
-        return lambda rows, _: _distinct(rows, source)
+        return lambda rows, _: _limited(_distinct(rows, source))
     if function == b"QUANTILE":
         share = rest.number(function)
         if not 0 <= share <= 1:
@@ -91,7 +92,7 @@ def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
         size = rest.integer(b"<sample size>")
         if size > _LARGEST_SAMPLE:
             raise CommandError("Sample size too large")
-        return lambda rows, random: _sample(_values(rows, source), size, random)
+        return lambda rows, random: _limited(_sample(_values(rows, source), size, random))
     return lambda rows, _: float(len(_distinct(rows, source)))
 
 
@@ -121,6 +122,16 @@ def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
 
 def _distinct(rows: Sequence[Row], source: bytes) -> list[Value]:
     return list({identity_of(value): value for value in _values(rows, source)}.values())
+
+
+def _limited(values: list[Value]) -> list[Value]:
+    """The values, unless they are too many: lists of lists can double with each GROUPBY."""
+    count, level = 0, [values]
+    while level:
+        if (count := count + sum(map(len, level))) > MAX_ELEMENTS:
+            raise CommandError(f"The list of a reducer is limited to {MAX_ELEMENTS} elements")
+        level = [each for inner in level for each in inner if isinstance(each, list)]
+    return values
 
 
 def _quantile(ordered: list[float], share: float) -> float:
