@@ -29,6 +29,27 @@ def hash_of(element: bytes, seed: int = _SEED) -> int:
     return hashed ^ hashed >> 47
 
 
+def chained_hashes(element: bytes, seed: int) -> tuple[int, int]:
+    """`hash_of` with `seed`, and again with that hash as the seed. The words are mixed only once for both."""
+    length = len(element)
+    start, mixed = length * _MULTIPLIER, []
+    first = seed ^ start
+    for word in unpack(f"<{length + 7 >> 3}Q", element + bytes(-length & 7)):
+        if length >= 8:
+            length -= 8
+            word = word * _MULTIPLIER & _MASK
+            word = (word ^ word >> 47) * _MULTIPLIER & _MASK
+        mixed.append(word)
+        first = (first ^ word) * _MULTIPLIER & _MASK
+    first = (first ^ first >> 47) * _MULTIPLIER & _MASK
+    first ^= first >> 47
+    second = first ^ start
+    for word in mixed:
+        second = (second ^ word) * _MULTIPLIER & _MASK
+    second = (second ^ second >> 47) * _MULTIPLIER & _MASK
+    return first, second ^ second >> 47
+
+
 def short_hash_of(element: bytes, seed: int) -> int:
     """MurmurHash2 of `element`, a 32-bit integer."""
     length = len(element)

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from pyredis_cluster.keyspace.murmur import hash_of, low_hashes
+from pyredis_cluster.keyspace.murmur import chained_hashes, hash_of, low_hashes
 
 
 @pytest.mark.parametrize(
@@ -29,3 +29,9 @@ def test_hashing_together_gives_the_same() -> None:
     elements = [source.randbytes(length) for length in range(80) for _ in range(length % 7 * 8)]
     source.shuffle(elements)
     assert list(low_hashes(elements)) == [hash_of(each) & 0xFFFFFF for each in elements]
+
+
+def test_chained_hashes_are_those_of_two_calls() -> None:
+    for element in map(random.Random(1).randbytes, range(40)):
+        first = hash_of(element, 7)
+        assert chained_hashes(element, 7) == (first, hash_of(element, first))

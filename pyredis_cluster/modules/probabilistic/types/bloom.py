@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from struct import Struct
 from typing import Final, Self
 
-from pyredis_cluster.keyspace.murmur import hash_of
+from pyredis_cluster.keyspace.murmur import chained_hashes
 from pyredis_cluster.keyspace.types.module_value import Field, Fields
 from pyredis_cluster.modules.probabilistic.types.sketch import (
     MAX_COUNTER,
@@ -100,8 +100,8 @@ class Bloom(Sketch):
         return [layer.table for layer in self.layers]
 
     def __contains__(self, item: bytes) -> bool:
-        start = hash_of(item, _SEED)
-        return self._has(start, hash_of(item, start))
+        start, step = chained_hashes(item, _SEED)
+        return self._has(start, step)
 
     def _has(self, start: int, step: int) -> bool:
         for layer in self.layers:
@@ -121,8 +121,7 @@ class Bloom(Sketch):
 
         Raises FullError and TooLargeError.
         """
-        hashed = hash_of(item, _SEED)
-        step = hash_of(item, hashed)
+        hashed, step = chained_hashes(item, _SEED)
         if self._has(hashed, step):
             return False
         layer = self.layers[-1]
