@@ -77,7 +77,7 @@ def cms_incrby(call: Call, argv: list[bytes]) -> Reply:
     if min(increments) < 0:
         raise CommandError("CMS: Number cannot be negative")
     counts = list(map(sketch.add, argv[2::2], increments))
-    changed(call, argv[1])
+    call.keyspace.dirty += 1  # Not `changed`: in the real module, WATCH does not notice this command.
     return [_OVERFLOW if count == MAX_COUNTER else count for count in counts]
 
 

@@ -24,7 +24,8 @@ from pyredis_cluster.protocol.reply import OK, Reply
 
 _COMPRESSION: Final = 100
 _RANK_IF_EMPTY: Final = -2
-_NAN_AS_INTEGER: Final = -(1 << 63)
+_NO_INTEGER: Final = -(1 << 63)
+"""What the real module makes of a rank that is not finite."""
 
 
 def _error(text: str) -> CommandError:
@@ -166,8 +167,8 @@ def _rank(digest: TDigest, value: float, is_reversed: bool) -> int:
     if not digest.min <= value <= digest.max:
         return -1 if (value > digest.max) == is_reversed else digest.weight
     below = digest.cdf(value) * digest.weight
-    if math.isnan(below):
-        return _NAN_AS_INTEGER
+    if not math.isfinite(below):
+        return _NO_INTEGER
     fraction, whole = math.modf(below)
     return digest.weight - int(whole) - (fraction >= 0.5) if is_reversed else int(whole) + (fraction > 0.5)
 
