@@ -50,7 +50,8 @@ def facts_from(address: str, answers: Answers) -> Facts:
         return _of_sentinel(address, answers)
     link = _link(answers) if answers.text("role") == "slave" else None
     offset = answers.number("master_repl_offset" if link is None else "slave_repl_offset")
-    facts = Facts(address, address, owners=answers.view, keys=answers.keys, offset=offset, link=link)
+    owners = frozenset([(node_id, bits_of(ranges_of(slots))) for node_id, slots in answers.view])
+    facts = Facts(address, address, owners=owners, keys=answers.keys, offset=offset, link=link)
     return _of_node(facts, answers) if answers.cluster_info or answers.nodes else _of_server(facts, answers)
 
 

@@ -44,7 +44,9 @@ class Moves:
         outlook = Outlook(survey, survey.viewer)
         owners = {each.node_id: each.slots for each in outlook.voters}
         for target, slots in owners.items():
-            gained = slots & ~self._owners.get(target, 0)
+            # A failed node seems to gain slots when the viewer changes to one that has older news.
+            is_failed = survey.viewer.beliefs[target].doubt == "failed"
+            gained = 0 if is_failed else slots & ~self._owners.get(target, 0)
             for source, had in self._owners.items() if gained else ():
                 # Slots that stay in their shard have changed their owner by a failover.
                 if gained & had and self._shards.get(target) != source and source in survey.viewer.beliefs:

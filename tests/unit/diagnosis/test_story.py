@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyredis_cluster.diagnosis.story import Story
+from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 
 
 def told(*events: tuple[int, str], step_s: float = 0.01) -> list[str]:
@@ -47,3 +48,15 @@ def test_single_slots_and_the_parts_of_a_partition_get_no_sentence() -> None:
     assert told(*[(1, what) for what in (*details, "fault 2 begins: latency-ms 5")]) == [
         "h:1 has a new fault: latency-ms 5."
     ]
+
+
+def test_no_slots_move_to_a_failed_node() -> None:
+    story = Story()
+    # The second survey is that of a node which has not heard of the first one's change.
+    for at, (alive, dead) in enumerate([(0b011, 0b100), (0b001, 0b110), (0b111, 0)]):
+        beliefs = {
+            "a": Belief("a", "h:1", "primary", slots=alive),
+            "b": Belief("b", "h:2", "primary", slots=dead, doubt="failed"),
+        }
+        story.follow(Survey([Facts("h:1", "a", beliefs=beliefs)]), at / 10)
+    assert list(map(str, story.moves.running)) == ["2 slots moved from h:2 to h:1"]
