@@ -12,8 +12,9 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar, cast
 
-from pyredis_cluster.execution.declarations.command import Command, CommandFlag
+from pyredis_cluster.execution.declarations.command import Category, Command, CommandFlag, Docs, Handler
 from pyredis_cluster.execution.declarations.group import Additions, Group
+from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
 from pyredis_cluster.execution.declarations.versions import commands_as_of, with_additions
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoaders, ModuleValue
 from pyredis_cluster.module_finder import optional_modules
@@ -131,6 +132,36 @@ class ModuleCommands(Additions):
     def _store(self, command: Command) -> None:
         flags, docs = command.flags | CommandFlag.MODULE, replace(command.docs, module=self._module)
         super()._store(replace(command, flags=flags, docs=docs, module_categories=self._categories))
+
+
+class BareCommands(Additions):
+    """Declares commands as many real modules do: without arity, and with keys that are read and written.
+
+    They have ACL categories only from the version on that has the module built in.
+    """
+
+    def __init__(self, module: type[Module]) -> None:
+        super().__init__("module")
+        self._module = module
+
+    def add(self, name: str, handler: Handler, flags: CommandFlag, keys: KeyRange, category: bytes) -> None:
+        """Declare a command whose handler checks the number of arguments. `category` is the module's own."""
+        self._store(
+            Command(
+                name=name.lower(),
+                handler=handler,
+                arity=-1,
+                flags=flags | CommandFlag.MODULE,
+                categories=Category(0),
+                keys=(replace(keys, flags=RW | ACCESS | UPDATE),),
+                since="1.0.0",
+                group=self.name,
+                tips=(),
+                docs=Docs(module=self._module.name),
+            )
+        )
+        general = Category.READ if CommandFlag.READONLY in flags else Category.WRITE
+        self.since(self._module.since, name.upper(), categories=general, module_categories=(category,))
 
 
 class _Table(Mapping[bytes, Command]):

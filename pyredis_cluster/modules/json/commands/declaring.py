@@ -3,27 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from math import inf
 from typing import Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import (
     READONLY,
-    Category,
-    Command,
     CommandFlag,
-    Docs,
     Handler,
 )
-from pyredis_cluster.execution.declarations.group import Additions
-from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.modules.json import Json
 from pyredis_cluster.modules.json.commands.access import touch
 from pyredis_cluster.protocol.errors import wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
-commands = Additions("module")
+commands = BareCommands(Json)
 
 _FIRST_KEY: Final = KeyRange(1)
 
@@ -47,22 +43,7 @@ def command(
                 if call.db.keyspace.dirty == dirty:
                     touch(call, argv[1])
 
-        commands.added.append(
-            Command(
-                name=name.lower(),
-                handler=checked,
-                arity=-1,
-                flags=flags | CommandFlag.MODULE,
-                categories=Category(0),
-                keys=(replace(keys, flags=RW | ACCESS | UPDATE),),
-                since="1.0.0",
-                group=commands.name,
-                tips=(),
-                docs=Docs(module=Json.name),
-            )
-        )
-        category = Category.READ if is_read else Category.WRITE
-        commands.since(Json.since, name, categories=category, module_categories=(b"json",))
+        commands.add(name, checked, flags, keys, b"json")
         return handler
 
     return declare

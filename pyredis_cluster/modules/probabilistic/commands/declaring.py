@@ -7,15 +7,11 @@ from typing import Final, TypeVar
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import (
-    READONLY,
-    Category,
-    Command,
     CommandFlag,
-    Docs,
     Handler,
 )
-from pyredis_cluster.execution.declarations.group import Additions
-from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.modules.probabilistic import Probabilistic
 from pyredis_cluster.modules.probabilistic.types.sketch import Sketch
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
@@ -24,9 +20,8 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 _S = TypeVar("_S", bound=Sketch)
 
-commands = Additions("module")
+commands = BareCommands(Probabilistic)
 
-_KEYS: Final = (KeyRange(1, flags=RW | ACCESS | UPDATE),)
 _CATEGORIES: Final = {"bf": "bloom", "cf": "cuckoo"}
 """The ACL categories of Redis 8 that differ from the prefix of their commands."""
 
@@ -42,27 +37,7 @@ def command(name: str, flags: CommandFlag, least: int, most: int = 1 << 63) -> C
                 return handler(call, argv)
             raise arity_error(argv)
 
-        docs, marked = Docs(module=Probabilistic.name), flags | CommandFlag.MODULE
-        commands.added.append(
-            Command(
-                name=name,
-                handler=checked,
-                arity=-1,
-                flags=marked,
-                categories=Category(0),
-                keys=_KEYS,
-                since="1.0.0",
-                group=commands.name,
-                tips=(),
-                docs=docs,
-            )
-        )
-        commands.since(
-            Probabilistic.since,
-            name.upper(),
-            categories=Category.READ if READONLY in flags else Category.WRITE,
-            module_categories=(_CATEGORIES.get(prefix, prefix).encode(),),
-        )
+        commands.add(name, checked, flags, KeyRange(1), _CATEGORIES.get(prefix, prefix).encode())
         return handler
 
     return declare
