@@ -150,7 +150,7 @@ class Injector:
             request_text(*requests),
             hash(tuple(map(tuple, requests))),
             keys,
-            tuple(shard.possible_faults(has_keys=bool(keys))),
+            tuple(shard.possible_faults(keys)),
         )
         self.run.requests.append(sent)
         return sent

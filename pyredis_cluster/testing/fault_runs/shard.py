@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import wire
+from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.groups import readiness
 from pyredis_cluster.server.groups.readiness import driver_of, hasten
 from pyredis_cluster.testing.fault_runs.points import Fault
@@ -62,8 +63,8 @@ class Shard:
     def _sentinels(self) -> list[Member]:
         return [each for each in self._running() if each.server.sentinel is not None]
 
-    def possible_faults(self, *, has_keys: bool) -> Iterator[Fault]:
-        """The faults that a real deployment of this form can have at a request to the node."""
+    def possible_faults(self, keys: Sequence[bytes]) -> Iterator[Fault]:
+        """The faults that a real deployment of this form can have at a request for `keys` to the node."""
         yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
         if any(follows(self.node, each) for each in self._running()):
             yield Fault.STALE_READ
@@ -76,8 +77,12 @@ class Shard:
             yield Fault.KILL
         if self._replicas and (self._is_cluster or self._sentinels()):
             yield Fault.FAILOVER
-        if has_keys and primary_count > 1:
+        if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
             yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
+
+    def _owns(self, slot: int) -> bool:
+        state = driver_of(self.node).core.state
+        return state.slots[slot] is state.myself
 
     def note(self, what: str) -> None:
         """Add an event of the node to the story."""

@@ -63,6 +63,15 @@ def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(red
     assert points(work) == expected
 
 
+def test_a_node_that_redirects_cannot_give_the_slot_away(redis_cluster):
+    def work():
+        other = redis_cluster.node_for("b")
+        with pytest.raises(redis.ResponseError, match="15495"):
+            other.client().get("a")
+
+    assert points(work) == [f"{fault}:get:1" for fault in ("lost_request", "lost_reply", "kill", "failover")]
+
+
 @pytest.mark.parametrize(
     ("servers", "faults"),
     [
