@@ -38,6 +38,7 @@ NOT_TRIED = {
     "valkey-version",
     "maint-notifications",  # only in our server; CONFIG GET * hides it
     "enable-fault-command",  # only in our server; CONFIG GET * hides it
+    "modules",  # only in our server; CONFIG GET * hides it
     "cluster-announce-to-clients",  # only in our server; CONFIG GET * hides it
 }
 VALUES = [
