@@ -4,6 +4,9 @@ from typing import Final
 
 MODULES: Final = {
     "acl.subcommands": "acl",
+    "arrays.cursor": "",
+    "arrays.elements": "",
+    "arrays.queries": "",
     "bitmaps.bitfields": "bitfield bitfield_ro",
     "bitmaps.bits": "bitcount bitop bitpos getbit setbit",
     "clients.client": "client",
@@ -89,7 +92,9 @@ MODULES: Final = {
     "streams.read_counters": "",
     "streams.read_rules": "",
     "streams.reads": "xread xreadgroup",
+    "streams.releases": "",
     "streams.trimming": "",
+    "strings.bounded_counters": "",
     "strings.bulk": "mget mset msetnx",
     "strings.comparisons": "",
     "strings.counters": "decr decrby incr incrby incrbyfloat",

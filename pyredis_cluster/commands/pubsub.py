@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sized
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import (
+    DENYOOM,
     FAST,
     LOADING,
     MAY_REPLICATE,
@@ -352,3 +353,4 @@ SHARDNUMSUB [<shardchannel> ...]
 
 # Every node accepts SUNSUBSCRIBE, whatever the slots of its channels.
 pubsub.since("8.6.0", "SUNSUBSCRIBE", get_keys=lambda argv: [])
+pubsub.since("8.8.0", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", adds=DENYOOM)

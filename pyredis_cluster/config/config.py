@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from os.path import join, normpath, sep, splitdrive
 from typing import Any, NamedTuple, TypeVar
@@ -330,6 +331,7 @@ class Config:
         """
         name = directive.name
         value = directive.kind.parse_line(words, self._values[name], first=first)
+        directive.kind.check(value, self._values)
         self._commit({name: self._entered(value) if name == "dir" else value})
 
     def set_many(
@@ -349,6 +351,7 @@ class Config:
             words = (text.split(b" ") if text else []) if directive.kind.multi else [text]
             try:
                 value = directive.kind.parse(words, current)
+                directive.kind.check(value, ChainMap(staged, self._values))
                 staged[directive.name] = self._entered(value) if directive.name == "dir" else value
             except BadValue as error:
                 raise _failed(name, str(error)) from None

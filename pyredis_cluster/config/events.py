@@ -27,6 +27,11 @@ NOTIFY_UNTOUCHED = 1 << 15
 """A flag to combine with an event's class if the event must not invalidate WATCH or client-side caches."""
 NOTIFY_OVERWRITTEN = 1 << 16
 NOTIFY_TYPE_CHANGED = 1 << 17
+NOTIFY_ARRAY = 1 << 18
+NOTIFY_SUBKEYSPACE = 1 << 19
+NOTIFY_SUBKEYEVENT = 1 << 20
+NOTIFY_SUBKEYSPACE_ITEM = 1 << 21
+NOTIFY_SUBKEYSPACE_EVENT = 1 << 22
 
 # The classes that the letter `A` stands for: all but `mnoc`. Redis shows the letters in this order.
 _IN_ALL = {
@@ -44,34 +49,47 @@ _IN_ALL = {
 _NEW = {"n": NOTIFY_NEW}
 _OVERWRITES = {"o": NOTIFY_OVERWRITTEN, "c": NOTIFY_TYPE_CHANGED}
 _AFTER = {"K": NOTIFY_KEYSPACE, "E": NOTIFY_KEYEVENT, "m": NOTIFY_KEY_MISS}
+_SUBKEYS = {
+    "S": NOTIFY_SUBKEYSPACE,
+    "T": NOTIFY_SUBKEYEVENT,
+    "I": NOTIFY_SUBKEYSPACE_ITEM,
+    "V": NOTIFY_SUBKEYSPACE_EVENT,
+}
 
 NOTIFY_ALL = sum(_IN_ALL.values())
-_LETTERS = _IN_ALL | _AFTER | {"A": NOTIFY_ALL}
+NOTIFY_SUBKEYS = sum(_SUBKEYS.values())
 
 
 class KeyspaceEvents(Kind[int]):
     """The value of notify-keyspace-events: letters that stand for classes of events, stored as flags."""
 
-    def __init__(self, *, with_new: bool = True, with_overwrites: bool = False) -> None:
-        self._letters = _LETTERS | (_NEW if with_new else {}) | (_OVERWRITES if with_overwrites else {})
+    def __init__(
+        self, *, with_new: bool = True, with_overwrites: bool = False, with_subkeys: bool = False
+    ) -> None:
+        """`with_subkeys` adds the letters of Redis 8.8: the channels of subkeys, and the class of arrays."""
+        in_all = _IN_ALL | ({"a": NOTIFY_ARRAY} if with_subkeys else {})
+        self._all = sum(in_all.values())
+        self._classes = in_all | (_NEW if with_new else {}) | (_OVERWRITES if with_overwrites else {})
+        self._letters = self._classes | _AFTER | (_SUBKEYS if with_subkeys else {}) | {"A": self._all}
+        self._named = "Ag$lshzxeKEtmdn" + ("ocaSTIV" if with_subkeys else "")
 
     def parse(self, words: Sequence[bytes], current: int) -> int:
         flags = 0
         for letter in words[0].decode("latin-1"):
             if letter not in self._letters:
-                raise BadValue("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+                raise BadValue(f"Invalid event class character. Use '{self._named}'.")
             flags |= self._letters[letter]
         return flags
 
     def show(self, value: int) -> bytes:
-        letters = "A" if value & NOTIFY_ALL == NOTIFY_ALL else _letters(value, _IN_ALL | _NEW | _OVERWRITES)
-        return (letters + _letters(value, _AFTER)).encode()
+        letters = "A" if value & self._all == self._all else _letters(value, self._classes)
+        return (letters + _letters(value, _AFTER | _SUBKEYS)).encode()
 
     def rewritten(self, name: bytes, value: int, default: int) -> list[Line]:
         return [Line(b"%b %b" % (name, quote_word(self.show(value))), value != default)]
 
     def describe(self) -> str:
-        return "letters of Ag$lshzxeKEtmdn"
+        return f"letters of {self._named}"
 
 
 def _letters(flags: int, letters: dict[str, int]) -> str:

@@ -7,7 +7,7 @@ exactly one word, unless the kind's attribute `multi` is true.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.protocol.numbers import integer_or_none
@@ -51,6 +51,9 @@ class Kind(Generic[T]):
         `current` is the present value, which some directives only change in part.
         """
         raise NotImplementedError
+
+    def check(self, value: T, others: Mapping[str, Any]) -> None:
+        """Raise `BadValue` if a parsed value contradicts the values of other directives."""
 
     def parse_line(self, words: Sequence[bytes], current: T, *, first: bool) -> T:
         """Parse the words of a configuration line. Raises `BadValue`.

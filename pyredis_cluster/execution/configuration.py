@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.config.events import NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
+from pyredis_cluster.config.events import NOTIFY_HASH, NOTIFY_OVERWRITTEN, NOTIFY_SUBKEYS, NOTIFY_TYPE_CHANGED
 from pyredis_cluster.execution.memory.eviction import time_limit_ns
+from pyredis_cluster.execution.messages.field_events import publish_fields
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -31,7 +33,13 @@ _ENCODING_LIMITS = (
     "stream-node-max-bytes",
     "stream-node-max-entries",
 )
-_NEWER_LIMITS = ("stream-idmp-duration", "stream-idmp-maxsize")
+_NEWER_LIMITS = (
+    "stream-idmp-duration",
+    "stream-idmp-maxsize",
+    "array-slice-size",
+    "array-sparse-kmax",
+    "array-sparse-kmin",
+)
 
 
 def follow_configuration(server: ServerState) -> None:
@@ -58,6 +66,8 @@ def follow_configuration(server: ServerState) -> None:
         server.keyspace.reports_overwrites = bool(
             server.notify_flags & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)
         )
+        has_fields = server.notify_flags & NOTIFY_SUBKEYS and server.notify_flags & NOTIFY_HASH
+        server.keyspace.field_observer = partial(publish_fields, server) if has_fields else None
         server.observers_changed()
 
     def expire() -> None:

@@ -50,6 +50,8 @@ class Refusals:
     """Whether SORT refuses numbers that are hexadecimal or begin with a blank."""
     checks_arity_for_scripts: bool = False
     """Whether `redis.acl_check_cmd` refuses a request with a wrong number of arguments."""
+    sorts_hexadecimal: bool = False
+    """Whether SORT accepts hexadecimal numbers in spite of `sorts_plain_numbers_only`."""
 
 
 def _unknown_without_empty_list(argv: list[bytes]) -> CommandError:
@@ -81,6 +83,7 @@ _SINCE_7_4 = replace(
 )
 _SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
 _SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, checks_arity_for_scripts=True)
+_SINCE_8_8 = replace(_SINCE_8_6, sorts_hexadecimal=True, tracks_despite_overlap=False)
 _VALKEY_9_0 = replace(
     _SINCE_7_4,
     not_in_multi="Command '%s' not allowed inside a transaction",
@@ -102,6 +105,8 @@ _BEFORE_7_0 = Refusals(
 
 def refusals_of(of: Version) -> Refusals:
     """The error texts and rules of Redis version `of`."""
+    if of >= version("8.8"):
+        return _SINCE_8_8
     if of >= version("8.0"):
         return _SINCE_8_6 if of >= version("8.6") else _SINCE_8_0
     if has(of, "valkey-9.0.0"):

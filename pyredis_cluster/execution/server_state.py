@@ -238,7 +238,7 @@ class ServerState:
         self.authentication = Authentication(config, self.users, self.acl_log)
         self.write_stops = WriteStops(self.set_gate)
         self.monitors = Monitors(config, self.table, clock.unix_ns, self.set_gate)
-        self.slowlog = SlowLog(config, self.table, clock.unix_ns, self.set_gate)
+        self.slowlog = SlowLog(config, self.table, clock.unix_ns, self.set_gate, self.statistics)
         for name in ("slowlog-log-slower-than", "latency-monitor-threshold"):
             config.on_change(name, self._renew_slow_threshold)
         self._renew_slow_threshold()

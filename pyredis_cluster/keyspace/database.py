@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from heapq import heapify, heappush
 from itertools import chain, islice
 from typing import TYPE_CHECKING, ClassVar, TypeVar
@@ -423,6 +423,11 @@ class Database:
         observer = self.keyspace.observer
         if observer is not None:
             observer(self, key, event_class, event)
+
+    def notify_fields(self, key: bytes, event: bytes, fields: Sequence[bytes]) -> None:
+        """Publish the fields that the event of a hash concerns. Call this right after the event itself."""
+        if (observer := self.keyspace.field_observer) is not None:
+            observer(self.index, key, event, fields)
 
     def clear(self) -> int:
         """Delete all keys of this database and return their number. O(1), apart from freeing the memory."""

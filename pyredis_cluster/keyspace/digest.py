@@ -9,13 +9,15 @@ Source: xorObjectDigest and computeDatasetDigest of Redis 7.2.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import reduce
 from hashlib import sha1
+from itertools import repeat
 from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
+from pyredis_cluster.keyspace.types.array import Array
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
@@ -31,8 +33,9 @@ if TYPE_CHECKING:
 
 
 _SIZE = 20
-_TYPE_NUMBERS = {b"string": 0, b"list": 1, b"set": 2, b"zset": 3, b"hash": 4, b"stream": 6}
+_TYPE_NUMBERS = {b"string": 0, b"list": 1, b"set": 2, b"zset": 3, b"hash": 4, b"stream": 6, b"array": 7}
 _MODULE_TYPE = 5
+_LONGEST_GAP = 1 << 16
 
 
 def keyspace_digest(keyspace: Keyspace) -> bytes:
@@ -75,6 +78,8 @@ def _value(digest: int, value: Value, expires: bool) -> int:
             digest = _chain(digest, b"%d.%d" % (ms, seq))
             for part in item:
                 digest = _chain(digest, part)
+    elif isinstance(value, Array):
+        digest = reduce(_chain, _places(value), digest)
     elif isinstance(value, ModuleValue):
         if (all_parts := value.digest_parts()) is not None:
             sequences = (_bytes(reduce(_chain, parts, 0)) for parts in all_parts)
@@ -82,6 +87,16 @@ def _value(digest: int, value: Value, expires: bool) -> int:
     else:
         raise TypeError(f"no digest of {value.type_name!r}")
     return _add(digest, b"!!expire!!") if expires else digest
+
+
+def _places(value: Array) -> Iterator[bytes]:
+    """The elements, and a marker for each empty place. Unlike in Redis, a very long gap has only one."""
+    expected = 0
+    for index, element in value.items():
+        gap = index - expected
+        yield from repeat(b"(null)", gap) if gap <= _LONGEST_GAP else [b"(null) * %d" % gap]
+        yield element
+        expected = index + 1
 
 
 def _with_field_times(digest: int, value: TimedHash) -> int:

@@ -137,6 +137,7 @@ class TimedDatabase(Database):
             for field in fields:
                 propagate(self.index, [b"HDEL", key, field])
         self.notify(key, NOTIFY_HASH, b"hexpired")
+        self.notify_fields(key, b"hexpired", fields)
 
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
         """Delete the expired fields of all hashes. Calls `after_each` after each batch.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.keyspace.chores import Chores
@@ -69,6 +69,7 @@ class Keyspace:
         "expired_keys",
         "expires_on_access",
         "expiry_paused",
+        "field_observer",
         "frequency",
         "hidden",
         "hits",
@@ -153,6 +154,8 @@ class Keyspace:
         self.listener: KeyListener | None = None
         """Is told of every change of a key, even of those that publish no event."""
         self.observer: ChangeObserver | None = None
+        self.field_observer: Callable[[int, bytes, bytes, Sequence[bytes]], None] | None = None
+        """If set, is called with database, key, event and fields after each event of a hash."""
         self.propagate: Callable[[int, list[bytes]], None] | None = None
         self.databases = [database_class(self, index) for index in range(databases)]
 

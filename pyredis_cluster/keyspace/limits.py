@@ -36,8 +36,17 @@ class EncodingLimits:
     stream_idmp_duration: int = 0
     stream_idmp_maxsize: int = 0
     """The default IDMP duration and maximum size for new streams; 0 in versions without XADD IDMP."""
+    array_slice_size: int = 0
+    array_sparse_kmax: int = 0
+    array_sparse_kmin: int = 0
+    """The directives `array-*`; 0 in versions without arrays."""
     module_loaders: ModuleLoaders | None = None
     """How the RDB data of this server's modules is read; None without modules."""
+
+    @property
+    def has_rdb_14(self) -> bool:
+        """Whether the emulated version has the data of RDB 14: arrays, and released entries of streams."""
+        return bool(self.array_slice_size)
 
     def new_producers(self) -> Producers | None:
         """Create the XADD IDMP deduplication state for a new stream; None in versions without that option."""

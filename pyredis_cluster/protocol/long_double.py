@@ -7,7 +7,7 @@ A finite number is a `Fraction` that fits the format: 64 bits of significand, an
 from __future__ import annotations
 
 import re
-from decimal import Decimal
+from decimal import Context, Decimal
 from fractions import Fraction
 
 from pyredis_cluster.protocol.errors import NOT_A_FLOAT, CommandError
@@ -21,6 +21,9 @@ _MAX_TEXT_BYTES = 5 * 1024
 _FRACTION_DIGITS = 17
 # Longer integers are converted to text in parts, because Python refuses to convert very long ones at once.
 _DIGITS_AT_ONCE = 4000
+
+LARGEST = Fraction((1 << _SIGNIFICAND_BITS) - 1 << _MOST_EXPONENT - _SIGNIFICAND_BITS)
+"""The highest finite number."""
 
 _DECIMAL = re.compile(rb"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
 _HEXADECIMAL = re.compile(rb"([+-]?)0x([0-9a-f]*)(?:\.([0-9a-f]*))?(?:p([+-]?[0-9]+))?", re.I)
@@ -47,10 +50,27 @@ def long_double(text: bytes, error: CommandError = NOT_A_FLOAT) -> LongDouble:
 
 def add(left: LongDouble, right: LongDouble) -> Fraction | None:
     """The rounded sum, None if it is not finite."""
-    if isinstance(left, float) or isinstance(right, float):
-        return None
-    total = _rounded(left + right)
+    total = rounded_sum(left, right)
     return None if isinstance(total, float) else total
+
+
+def rounded_sum(left: LongDouble, right: LongDouble) -> LongDouble:
+    """The rounded sum, which may be infinite or NaN."""
+    if isinstance(left, float) or isinstance(right, float):
+        return sum(each for each in (left, right) if isinstance(each, float))
+    return _rounded(left + right)
+
+
+def format_significant(number: LongDouble) -> bytes:
+    """Format a number like C's `%.17Lg`."""
+    if isinstance(number, float):
+        return b"%g" % number
+    context = Context(prec=_FRACTION_DIGITS)
+    digits = context.normalize(context.divide(number.numerator, number.denominator))
+    exponent = digits.adjusted()
+    if -4 <= exponent < _FRACTION_DIGITS:
+        return f"{digits:f}".encode()
+    return f"{context.scaleb(digits, -exponent):f}e{exponent:+03d}".encode()
 
 
 def format_long_double(number: Fraction) -> bytes:

@@ -38,6 +38,8 @@ pair = pytest.fixture(started_pairs, scope="module", name="pair")
 
 def _cases() -> Iterator[object]:
     for version in COMPARED:
+        if version == "8.8" and not EVERYTHING:
+            continue  # To save time. `test_redis_8_8.py` compares what it adds to 8.6.
         newer = newer_groups() if redis_version(version) > DEFAULT else []
         for group in [*(all_groups() if EVERYTHING else DIFFER_MOST), *newer]:
             for resp, cluster in (

@@ -13,7 +13,7 @@ HOME: Final = Path(
 ).absolute()
 
 REQUIRED_SERVERS: Final = (
-    *("redis-6.2", "redis-7.0", "redis-7.2", "redis-7.4", "redis-8.6"),
+    *("redis-6.2", "redis-7.0", "redis-7.2", "redis-7.4", "redis-8.6", "redis-8.8"),
     *("valkey-8.0", "valkey-9.0", "valkey-9.1"),
 )
 """The servers that Debian 12 or conda-forge has."""

@@ -7,7 +7,7 @@ import os
 from tests.support.servers import OURS
 
 _ALL = os.environ.get("PYREDIS_TEST_VERSIONS") == "all"
-_OTHERS = ["redis-7.4", "redis-8.0", "redis-8.2", "valkey-8.0", "valkey-8.1", "valkey-9.0"]
+_OTHERS = ["redis-7.4", "redis-8.0", "redis-8.2", "redis-8.8", "valkey-8.0", "valkey-8.1", "valkey-9.0"]
 
 TWINS = [
     (f"{OURS}-{real.removeprefix('redis-')}", real)

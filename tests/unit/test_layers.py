@@ -52,7 +52,17 @@ SERVER_ROOMS = (
 COMMAND_ROOMS = (
     ("config_checks",),
     ("acl", "bitmaps", "clients", "debug", "fault", "geo", "hashes", "lists", "replication", "sentinel"),
-    ("hyperloglog", "persistence", "pubsub", "scripting", "sets", "sorted_sets", "streams", "strings"),
+    (
+        "arrays",
+        "hyperloglog",
+        "persistence",
+        "pubsub",
+        "scripting",
+        "sets",
+        "sorted_sets",
+        "streams",
+        "strings",
+    ),
     ("server", "transactions"),
     ("cluster",),
     ("info", "keys"),

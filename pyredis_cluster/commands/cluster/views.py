@@ -304,3 +304,11 @@ def keyslot_in_any_mode(call: Call, argv: list[bytes]) -> Reply:
     The hash slot of the key, even if this server is not a cluster node.
     """
     return key_slot(argv[2])
+
+
+cluster.since(
+    "8.8.0",
+    *("CLUSTER COUNT-FAILURE-REPORTS", "CLUSTER INFO", "CLUSTER KEYSLOT", "CLUSTER LINKS", "CLUSTER MYID"),
+    *("CLUSTER MYSHARDID", "CLUSTER NODES", "CLUSTER REPLICAS", "CLUSTER SLAVES"),
+    adds=LOADING,
+)

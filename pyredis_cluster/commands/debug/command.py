@@ -20,10 +20,12 @@ from pyredis_cluster.execution.declarations.wrappers import reworded, with_full_
 from pyredis_cluster.execution.waiting.later_reply import LaterReply
 from pyredis_cluster.keyspace.keyspace import ACCESS_CLOCK_MASK
 from pyredis_cluster.keyspace.serialized import serialized_bytes
+from pyredis_cluster.keyspace.types.array import Array
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.persistence.rdb.arrays import encode_array
 from pyredis_cluster.persistence.rdb.modules import encode_module_value
 from pyredis_cluster.protocol.errors import MUST_BE_POSITIVE, NO_SUCH_KEY, CommandError, subcommand_syntax
 from pyredis_cluster.protocol.numbers import INT64_MAX, integer, integer_between
@@ -213,6 +215,8 @@ def _object(call: Call, argv: list[bytes]) -> Reply:
 def _serialized_length(value: Value) -> int:
     if isinstance(value, ModuleValue):
         return sum(map(len, encode_module_value(value, compress=False)))
+    if isinstance(value, Array):
+        return sum(map(len, encode_array(value, compress=False)))
     return serialized_bytes(value)
 
 

@@ -70,8 +70,9 @@ def take_fields(call: Call, key: bytes, value: Hash | None, fields: list[bytes])
     for field in fields:
         found.append(value.fields.get(field))
         value.delete(field)
-    if deleted := len(found) - found.count(None):
-        call.db.changed(key, NOTIFY_HASH, b"hdel", deleted)
+    if deleted := [field for field, data in zip(fields, found, strict=True) if data is not None]:
+        call.db.changed(key, NOTIFY_HASH, b"hdel", len(deleted))
+        call.db.notify_fields(key, b"hdel", deleted)
         call.db.delete_if_empty(key, value)
     return found
 
@@ -104,6 +105,8 @@ def hgetex(call: Call, argv: list[bytes], parse: Parser = parse_hgetex) -> Reply
     found, replies = get_and_set_times(call, key, value, fields, request.when_ms)
     if changes := replies.count(DONE):
         report_times(call, key, fields, request.when_ms, changes)
+        event = b"hpersist" if request.when_ms is None else b"hexpire"
+        db.notify_fields(key, event, fields_with(DONE, fields, replies))
     elif deleted := fields_with(DELETED, fields, replies):
         report_deleted(call, key, value, deleted)
     return found
@@ -152,16 +155,21 @@ def hsetex(call: Call, argv: list[bytes], parse: Parser = parse_hsetex) -> Reply
     set_values(call, value, request.words, keep_times=bool(flags & KEEPTTL))
     if when_ms is None:
         db.changed(key, NOTIFY_HASH, b"hset", len(fields))
+        db.notify_fields(key, b"hset", fields)
         return 1
     value = db.timed(key, value)
     db.notify(key, NOTIFY_HASH, b"hset")
+    db.notify_fields(key, b"hset", fields)
     if DELETED in set_times(call, key, value, fields, when_ms):
         report_deleted(call, key, value, fields)
     else:
         db.changed(key, NOTIFY_HASH, b"hexpire", len(fields))
+        db.notify_fields(key, b"hexpire", fields)
         call.propagate(*request.options.rewritten(when_ms))
     return 1
 
 
 hashes.since("8.4.0", "HGETEX")(partial(hgetex, parse=partial(parse_in_any_order, "hgetex")))
 hashes.since("8.4.0", "HSETEX")(partial(hsetex, parse=partial(parse_in_any_order, "hsetex")))
+hashes.since("8.8.0", "HGETEX")(partial(hgetex, parse=partial(parse_in_any_order, "hgetex", is_strict=True)))
+hashes.since("8.8.0", "HSETEX")(partial(hsetex, parse=partial(parse_in_any_order, "hsetex", is_strict=True)))

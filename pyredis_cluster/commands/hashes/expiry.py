@@ -71,6 +71,7 @@ def hexpire(
     replies = set_times(call, key, value, fields, when_ms, condition)
     if changed := fields_with(DONE, fields, replies):
         db.changed(key, NOTIFY_HASH, b"hexpire", len(changed))
+        db.notify_fields(key, b"hexpire", changed)
         before, after = argv[3 : place.start - 1], argv[place.stop :]
         call.propagate(b"HPEXPIREAT", key, b"%d" % when_ms, *before, b"%d" % len(changed), *changed, *after)
     elif deleted := fields_with(DELETED, fields, replies):
@@ -83,6 +84,7 @@ def report_deleted(call: Call, key: bytes, value: Hash, fields: list[bytes]) -> 
     for field in fields:
         call.propagate(b"HDEL", key, field)
     call.db.changed(key, NOTIFY_HASH, b"hdel", len(fields))
+    call.db.notify_fields(key, b"hdel", fields)
     call.db.delete_if_empty(key, value)
 
 
@@ -153,9 +155,12 @@ def hpersist(call: Call, argv: list[bytes]) -> Reply:
 
     For each field: 1 if its expiry time was removed, -1 if it had none, -2 if there is no such field.
     """
-    replies = remove_times(call.db.write(argv[1], Hash), last_fields(argv))
+    value = call.db.write(argv[1], Hash)
+    fields = last_fields(argv)
+    replies = remove_times(value, fields)
     if DONE in replies:
         call.db.changed(argv[1], NOTIFY_HASH, b"hpersist")
+        call.db.notify_fields(argv[1], b"hpersist", fields_with(DONE, fields, replies))
     return replies
 
 

@@ -158,14 +158,17 @@ def parse_hsetex(call: Call, argv: list[bytes]) -> Request:
     return request
 
 
-def parse_in_any_order(command: str, call: Call, argv: list[bytes]) -> Request:
-    """Parse a request of `hgetex` or `hsetex` in which options may follow the fields. Raises CommandError."""
+def parse_in_any_order(command: str, call: Call, argv: list[bytes], *, is_strict: bool = False) -> Request:
+    """Parse a request of `hgetex` or `hsetex` in which options may follow the fields. Raises CommandError.
+
+    With `is_strict`, an option of the other command is refused at once, and by name.
+    """
     known, width = (_OF_HSETEX, 2) if command == "hsetex" else (_OF_HGETEX, 1)
     request = Request(Options(argv))
     at = 2
     while at < len(argv):
         word = argv[at].lower()
-        if word in _FLAGS:
+        if word in _FLAGS and (_FLAGS[word] & known or not is_strict):
             at = _take_option(call, request, at, command)
             continue
         if word != b"fields":

@@ -88,9 +88,13 @@ def _set_fields(call: Call, argv: list[bytes], count: int) -> int:
         if field in value.fields and len(data) <= limits.hash_max_listpack_value:
             value.fields[field] = data
             db.changed(key, NOTIFY_HASH, b"hset")
+            if call.keyspace.field_observer is not None:
+                db.notify_fields(key, b"hset", argv[2::2])
             return 0
         added = 1 if value.set(field, data, limits) else 0
         db.changed(key, NOTIFY_HASH, b"hset")
+        if call.keyspace.field_observer is not None:
+            db.notify_fields(key, b"hset", argv[2::2])
         return added
     pairs = (count - 2) >> 1
     value.expect(pairs, limits)
@@ -98,6 +102,8 @@ def _set_fields(call: Call, argv: list[bytes], count: int) -> int:
     for place in range(2, count, 2):
         value.set(argv[place], argv[place + 1], limits)
     db.changed(key, NOTIFY_HASH, b"hset", pairs)
+    if call.keyspace.field_observer is not None:
+        db.notify_fields(key, b"hset", argv[2::2])
     return len(value.fields) - before
 
 
@@ -125,6 +131,8 @@ def hsetnx(call: Call, argv: list[bytes]) -> Reply:
         return 0
     value.set(argv[2], argv[3], call.keyspace.limits)
     db.changed(key, NOTIFY_HASH, b"hset")
+    if call.keyspace.field_observer is not None:
+        db.notify_fields(key, b"hset", argv[2::2])
     return 1
 
 
@@ -188,15 +196,12 @@ def hdel(call: Call, argv: list[bytes]) -> Reply:
     value = db.write(key, Hash)
     if value is None:
         return 0
-    before = len(value.fields)
-    delete = value.delete
-    for field in argv[2:]:
-        delete(field)
-    deleted = before - len(value.fields)
+    deleted = [*filter(value.delete, argv[2:])]
     if deleted:
-        db.changed(key, NOTIFY_HASH, b"hdel", deleted)
+        db.changed(key, NOTIFY_HASH, b"hdel", len(deleted))
+        db.notify_fields(key, b"hdel", deleted)
         db.delete_if_empty(key, value)
-    return deleted
+    return len(deleted)
 
 
 @hashes.command(
@@ -359,6 +364,8 @@ def hincrby(call: Call, argv: list[bytes]) -> int:
         db.add(key, value)
     value.change(field, b"%d" % number, call.keyspace.limits)
     db.changed(key, NOTIFY_HASH, b"hincrby")
+    if call.keyspace.field_observer is not None:
+        db.notify_fields(key, b"hincrby", [field])
     return number
 
 
@@ -402,6 +409,7 @@ def add_float(call: Call, argv: list[bytes]) -> bytes:
     text = format_long_double(total)
     value.change(field, text, call.keyspace.limits)
     db.changed(key, NOTIFY_HASH, b"hincrbyfloat")
+    db.notify_fields(key, b"hincrbyfloat", [field])
     return text
 
 

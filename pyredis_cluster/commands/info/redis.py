@@ -24,6 +24,41 @@ info.zeros(
     "io_threaded_total_prefetch_batches",
     "io_threaded_total_prefetch_entries",
 )
+# Replies are copied into a client's buffer, never kept there by reference.
+info.zeros("mem_clients_normal", "8.8.0", "mem_clients_normal_shared", "mem_clients_normal_unshared")
+
+_ACTIVE_MS = 512
+
+
+@info.after("clients_in_timeout_table", "8.8.0")
+def _active_clients(server: ServerState) -> Fields:
+    since_ms = server.now_ms - _ACTIVE_MS
+    yield "active_clients", sum(each.last_interaction_ms >= since_ms for each in server.sessions.values())
+
+
+@info.after("instantaneous_eventloop_duration_usec", "8.8.0")
+def _pipelines_and_slow_commands(server: ServerState) -> Fields:
+    # Each read from a client counts as one pipeline, and as one iteration of the event loop.
+    reads, commands = server.statistics.reads_processed, server.table.total_calls()
+    yield "eventloop_cycles_with_clients_processing", reads
+    yield "total_client_processing_events", reads
+    yield "avg_pipeline_length_sum", commands
+    yield "avg_pipeline_length_cnt", reads
+    yield "avg_pipeline_length", f"{commands / (reads or 1):.2f}"
+    counts, totals_us, longest_us = zip((0, 0, 0), *server.statistics.slow_commands.values(), strict=True)
+    yield "slowlog_commands_count", sum(counts)
+    yield "slowlog_commands_time_ms_max", f"{max(longest_us) / 1000:.2f}"
+    yield "slowlog_commands_time_ms_sum", f"{sum(totals_us) / 1000:.2f}"
+
+
+@info.edit("Commandstats", "8.8.0")
+def _with_slow_calls(server: ServerState, fields: Fields) -> Fields:
+    for name, value in fields:
+        count, total_us, longest_us = server.statistics.slow_commands.get(
+            name.removeprefix("cmdstat_"), (0, 0, 0)
+        )
+        times = f"slowlog_time_ms_sum={total_us / 1000:.2f},slowlog_time_ms_max={longest_us / 1000:.2f}"
+        yield name, f"{value},slowlog_count={count},{times}" if count else value
 
 
 @info.section("Threads", "8.0.0", after="Persistence")

@@ -68,6 +68,7 @@ class _Options:
     descending: bool = False
     alpha: bool = False
     plain_numbers_only: bool = False
+    allows_hexadecimal: bool = False
     offset: int = 0
     count: int = -1
     get: list[SortPattern] = field(default_factory=list)
@@ -151,7 +152,10 @@ def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, ma
 
     A cluster node refuses BY and GET patterns for which `leaves_slot` is true, or all patterns if it is None.
     """
-    options = _Options(plain_numbers_only=call.server.refusals.sorts_plain_numbers_only)
+    options = _Options(
+        plain_numbers_only=call.server.refusals.sorts_plain_numbers_only,
+        allows_hexadecimal=call.server.refusals.sorts_hexadecimal,
+    )
 
     def refuse_in_cluster(pattern: bytes, name: str) -> None:
         if call.server.cluster is None:
@@ -260,7 +264,8 @@ def _in_order(db: Database, elements: list[bytes], options: _Options) -> list[by
         look_up = options.by.look_up
         weights = [look_up(db, element) for element in elements]
     if not options.alpha:
-        if options.plain_numbers_only and any(map(is_hex_or_padded, filter(None, weights))):
+        is_refused = _is_padded if options.allows_hexadecimal else is_hex_or_padded
+        if options.plain_numbers_only and any(map(is_refused, filter(None, weights))):
             raise _NOT_A_SCORE
         # Elements with equal numbers are ordered by their text, so that the result is always the same.
         scored = [(_score(weight), element) for weight, element in zip(weights, elements, strict=True)]
@@ -272,6 +277,10 @@ def _in_order(db: Database, elements: list[bytes], options: _Options) -> list[by
     ordered = [(weight is not None, weight or b"") for weight in weights]
     places = sorted(range(len(elements)), key=ordered.__getitem__, reverse=options.descending)
     return [elements[place] for place in places]
+
+
+def _is_padded(number: bytes) -> bool:
+    return number[:1].isspace()
 
 
 def _score(text: bytes | None) -> float:

@@ -16,7 +16,7 @@ from pyredis_cluster.execution.declarations.command import (
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.execution.declarations.help import help_lines
 from pyredis_cluster.execution.declarations.keyspec import RO, KeyRange
-from pyredis_cluster.execution.declarations.wrappers import around, with_worded_report
+from pyredis_cluster.execution.declarations.wrappers import around, inserted, with_worded_report
 from pyredis_cluster.execution.interfaces.scripting import ScriptingFigures
 from pyredis_cluster.execution.memory.report import MemoryReport, key_bytes, look
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR
@@ -234,17 +234,7 @@ USAGE <key> [SAMPLES <count>]
 
 def with_zeros(after: str, *names: str) -> Wrap:
     """Make a MEMORY STATS wrapper that inserts the fields `names`, always 0, after the field `after`."""
-    return around(lambda older, call, argv: _inserted(older(call, argv), after, dict.fromkeys(names, 0)))
-
-
-def _inserted(stats: dict[str, Reply], after: str, added: dict[str, Reply]) -> dict[str, Reply]:
-    """A copy of `stats` with the fields `added` inserted after the field `after`."""
-    shown = {}
-    for name, value in stats.items():
-        shown[name] = value
-        if name == after:
-            shown |= added
-    return shown
+    return around(lambda older, call, argv: inserted(older(call, argv), after, dict.fromkeys(names, 0)))
 
 
 def _with_hash_tables(older: HandlerOf[dict[str, Any]], call: Call, argv: list[bytes]) -> Reply:
@@ -266,13 +256,18 @@ def _with_lua(older: HandlerOf[dict[str, Any]], call: Call, argv: list[bytes]) -
     scripting = call.server.scripting
     figures = scripting.figures() if scripting is not None else ScriptingFigures()
     lua_bytes = figures.eval_vm_bytes + figures.function_vm_bytes
-    return _inserted(older(call, argv), "functions.caches", {"script.VMs": lua_bytes})
+    return inserted(older(call, argv), "functions.caches", {"script.VMs": lua_bytes})
 
 
 memory.since("7.4.0,valkey-8.0.0", "MEMORY STATS", wrap=around(_with_hash_tables))
 memory.since("7.4.0,valkey-8.0.0", "MEMORY STATS", wrap=with_zeros("allocator.resident", "allocator.muzzy"))
 memory.since("8.0.0", "MEMORY STATS", wrap=with_zeros("replication.backlog", "replica.fullsync.buffer"))
 memory.since("8.0.0", "MEMORY STATS", wrap=around(_with_lua))
+memory.since(
+    "8.8.0",
+    "MEMORY STATS",
+    wrap=with_zeros("clients.normal", "clients.normal.shared", "clients.normal.unshared"),
+)
 
 
 memory.since(

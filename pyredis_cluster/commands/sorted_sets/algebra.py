@@ -5,8 +5,9 @@ Sets can take part, too, with a score of 1 for each member.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
 from pyredis_cluster.commands.arguments.numkeys import intercard_limit
 from pyredis_cluster.commands.arguments.strict_numbers import (
@@ -66,13 +67,15 @@ _AGGREGATES: dict[bytes, _Aggregate] = {b"sum": _sum, b"min": _min, b"max": _max
 
 
 class _UnitScores(Mapping[bytes, float]):
-    """The members of a set, each with the score 1. They are not copied, since a command may read only few."""
+    """The members of a source, each with the score 1. They are not copied, since a command may read few."""
 
-    def __init__(self, value: Set) -> None:
-        self._members = value.members
+    def __init__(self, members: Collection[bytes]) -> None:
+        self._members = members
 
     def __getitem__(self, member: bytes) -> float:
-        return self._members[member] or 1.0
+        if member not in self._members:
+            raise KeyError(member)
+        return 1.0
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self._members)
@@ -125,16 +128,17 @@ def _source(call: Call, key: bytes) -> _Source:
     if isinstance(value, SortedSet):
         return _Source(value.scores, value)
     if isinstance(value, Set):
-        return _Source(_UnitScores(value), value)
+        return _Source(_UnitScores(value.members), value)
     raise WRONG_TYPE
 
 
-def _read_options(operands: _Operands, *, weighs: bool, stores: bool) -> _Operands:
+def _read_options(operands: _Operands, *, weighs: bool, stores: bool, may_count: bool = False) -> _Operands:
     """Parse `[WEIGHTS ...] [AGGREGATE ...] [WITHSCORES]`, and store the values in `operands`.
 
     WEIGHTS and AGGREGATE are a syntax error unless `weighs` is set. WITHSCORES is a syntax error if `stores`
-    is set.
+    is set. `may_count` allows AGGREGATE COUNT, which sums the weights and ignores the scores.
     """
+    is_counting = False
     options = operands.options
     count = len(operands.sources)
     place = 0
@@ -146,7 +150,9 @@ def _read_options(operands: _Operands, *, weighs: bool, stores: bool) -> _Operan
                 source.weight = floating(text, _WEIGHT_NOT_A_FLOAT)
             place += 1 + count
         elif weighs and option == b"aggregate" and remaining >= 2:
-            aggregate = _AGGREGATES.get(options[place + 1].lower())
+            name = options[place + 1].lower()
+            is_counting = may_count and name == b"count"
+            aggregate = _sum if is_counting else _AGGREGATES.get(name)
             if aggregate is None:
                 raise SYNTAX_ERROR
             operands.aggregate = aggregate
@@ -156,6 +162,9 @@ def _read_options(operands: _Operands, *, weighs: bool, stores: bool) -> _Operan
             place += 1
         else:
             raise SYNTAX_ERROR
+    if is_counting:
+        for source in operands.sources:
+            source.scores = _UnitScores(source.scores)
     return operands
 
 
@@ -229,13 +238,13 @@ def _store(call: Call, destination: bytes, scores: Scores, event: bytes) -> int:
     summary="Returns the union of several sorted sets.",
     complexity=_UNION_COMPLEXITY,
 )
-def zunion(call: Call, argv: list[bytes]) -> Reply:
+def zunion(call: Call, argv: list[bytes], may_count: bool = False) -> Reply:
     """ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]
 
     An array of the members of all given sets, ordered by score. WITHSCORES adds the score after each member,
     in RESP3 as a pair.
     """
-    operands = _read_options(_operands(call, argv, 1), weighs=True, stores=False)
+    operands = _read_options(_operands(call, argv, 1), weighs=True, stores=False, may_count=may_count)
     return _reply(call, operands, _union(operands))
 
 
@@ -249,13 +258,13 @@ def zunion(call: Call, argv: list[bytes]) -> Reply:
     summary="Returns the intersection of several sorted sets.",
     complexity=_INTER_COMPLEXITY,
 )
-def zinter(call: Call, argv: list[bytes]) -> Reply:
+def zinter(call: Call, argv: list[bytes], may_count: bool = False) -> Reply:
     """ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]
 
     An array of the members that all given sets have, ordered by score. WITHSCORES adds the score after each
     member, in RESP3 as a pair.
     """
-    operands = _read_options(_operands(call, argv, 1), weighs=True, stores=False)
+    operands = _read_options(_operands(call, argv, 1), weighs=True, stores=False, may_count=may_count)
     return _reply(call, operands, _inter(operands))
 
 
@@ -289,13 +298,13 @@ def zdiff(call: Call, argv: list[bytes]) -> Reply:
     summary="Stores the union of several sorted sets.",
     complexity=_STORED_UNION_COMPLEXITY,
 )
-def zunionstore(call: Call, argv: list[bytes]) -> Reply:
+def zunionstore(call: Call, argv: list[bytes], may_count: bool = False) -> Reply:
     """ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN |
     MAX>]
 
     The number of members stored. An empty result deletes `destination`.
     """
-    operands = _read_options(_operands(call, argv, 2), weighs=True, stores=True)
+    operands = _read_options(_operands(call, argv, 2), weighs=True, stores=True, may_count=may_count)
     return _store(call, argv[1], _union(operands), b"zunionstore")
 
 
@@ -309,13 +318,13 @@ def zunionstore(call: Call, argv: list[bytes]) -> Reply:
     summary="Stores the intersection of several sorted sets.",
     complexity=_INTER_COMPLEXITY,
 )
-def zinterstore(call: Call, argv: list[bytes]) -> Reply:
+def zinterstore(call: Call, argv: list[bytes], may_count: bool = False) -> Reply:
     """ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN |
     MAX>]
 
     The number of members stored. An empty result deletes `destination`.
     """
-    operands = _read_options(_operands(call, argv, 2), weighs=True, stores=True)
+    operands = _read_options(_operands(call, argv, 2), weighs=True, stores=True, may_count=may_count)
     return _store(call, argv[1], _inter(operands), b"zinterstore")
 
 
@@ -389,3 +398,17 @@ sorted_sets.before(
 
 sorted_sets.since("valkey-9.1.0", "ZUNION", "ZINTER", wrap=with_strict(after_keys(1)))
 sorted_sets.since("valkey-9.1.0", "ZUNIONSTORE", "ZINTERSTORE", wrap=with_strict(after_keys(2)))
+
+
+def _declare_count(name: str, handler: Callable[..., Reply], syntax: str) -> None:
+    common = "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT@8.8.0>]"
+    change = sorted_sets.since(
+        "8.8.0", name, syntax=syntax.format(common), history="Added `COUNT` aggregate option."
+    )
+    change(partial(handler, may_count=True))
+
+
+_declare_count("ZUNION", zunion, "{} [WITHSCORES]")
+_declare_count("ZINTER", zinter, "{} [WITHSCORES]")
+_declare_count("ZUNIONSTORE", zunionstore, "destination {}")
+_declare_count("ZINTERSTORE", zinterstore, "destination {}")

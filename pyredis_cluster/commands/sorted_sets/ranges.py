@@ -306,3 +306,8 @@ sorted_sets.since(
 sorted_sets.since("8.0.0,valkey-9.1.0", "ZRANGEBYSCORE", "ZREVRANGEBYSCORE", wrap=with_strict(range_ends(2)))
 sorted_sets.since("8.0.0,valkey-9.1.0", "ZRANGE", wrap=with_strict(range_ends(2, needs_option=True)))
 sorted_sets.since("8.0.0,valkey-9.1.0", "ZRANGESTORE", wrap=with_strict(range_ends(3, needs_option=True)))
+# Redis 8.8 accepts these numbers again.
+sorted_sets.since("8.8.0", "ZRANGEBYSCORE")(zrangebyscore)
+sorted_sets.since("8.8.0", "ZREVRANGEBYSCORE")(zrevrangebyscore)
+sorted_sets.since("8.8.0", "ZRANGE")(zrange)
+sorted_sets.since("8.8.0", "ZRANGESTORE")(zrangestore)

@@ -141,3 +141,6 @@ def _remove(call: Call, key: bytes, wanted: EntryRange, event: bytes) -> int:
 
 
 sorted_sets.since("8.0.0,valkey-9.1.0", "ZCOUNT", "ZREMRANGEBYSCORE", wrap=with_strict(range_ends(2)))
+# Redis 8.8 accepts these numbers again.
+sorted_sets.since("8.8.0", "ZCOUNT")(zcount)
+sorted_sets.since("8.8.0", "ZREMRANGEBYSCORE")(zremrangebyscore)

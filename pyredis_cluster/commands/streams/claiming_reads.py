@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 from typing import Final
 
-from pyredis_cluster.commands.streams.effects import propagate_claim
+from pyredis_cluster.commands.streams.effects import count_delivery, propagate_claim
 from pyredis_cluster.commands.streams.read_options import ReadOptions
 from pyredis_cluster.commands.streams.reads import ReadRules, read_new, xreadgroup
 from pyredis_cluster.execution.call import Call
@@ -58,11 +58,13 @@ def _read_idle_and_new(
     group: StreamGroup,
     consumer: StreamConsumer,
 ) -> bytes | None:
-    """Deliver idle entries, the oldest delivery first, and then new ones."""
+    """Deliver released entries, then idle ones, the oldest delivery first, and then new ones."""
     assert options.min_idle_ms is not None
     now_ms = call.now_ms
     idle_since_ms = now_ms - options.min_idle_ms
-    idle = takewhile(lambda each: each[0] <= idle_since_ms, group.by_time())
+    delivered = (each for each in group.by_time() if each[1] not in group.released)
+    by_time = chain(((0, entry_id) for entry_id in group.released), delivered)
+    idle = takewhile(lambda each: each[0] <= idle_since_ms, by_time)
     existing = (each for each in idle if each[1] in stream)
     found = []
     for delivered_ms, entry_id in list(islice(existing, options.count or None)):
@@ -70,7 +72,7 @@ def _read_idle_and_new(
         found.append(_encode(stream, entry_id, now_ms - delivered_ms, entry.delivery_count))
         group.assign(entry_id, entry, consumer, now_ms)
         consumer.active_ms = now_ms
-        entry.delivery_count += 1
+        count_delivery(call, entry)
         propagate_claim(call, key, options.group, group.last_id, id_text(entry_id), entry)
     if not options.count or len(found) < options.count:
         rest = replace(options, count=max(options.count - len(found), 0))

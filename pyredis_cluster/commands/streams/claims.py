@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import islice
 
-from pyredis_cluster.commands.streams.effects import propagate_claim, propagate_last_id
+from pyredis_cluster.commands.streams.effects import count_delivery, propagate_claim, propagate_last_id
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import consumer_of
 from pyredis_cluster.commands.streams.ids import parse_end, parse_id, parse_start
@@ -39,7 +39,8 @@ def _no_group(key: bytes, name: bytes) -> CommandError:
     return CommandError(b"NOGROUP No such key '%b' or consumer group '%b'" % (c_string(key), c_string(name)))
 
 
-def _group_of(stream: Stream | None, argv: list[bytes]) -> tuple[Stream, StreamGroup]:
+def group_of(stream: Stream | None, argv: list[bytes]) -> tuple[Stream, StreamGroup]:
+    """The stream and the group that a request names. Raises an error if either is missing."""
     group = None if stream is None else stream.groups.get(argv[2])
     if stream is None or group is None:
         raise _no_group(argv[1], argv[2])
@@ -74,7 +75,7 @@ def xpending(call: Call, argv: list[bytes]) -> Reply:
     the last delivery, and number of deliveries. Raises an error if there is no such group.
     """
     if len(argv) == 3:
-        _, group = _group_of(call.db.read(argv[1], Stream), argv)
+        _, group = group_of(call.db.read(argv[1], Stream), argv)
         return _summary(group)
     if not 6 <= len(argv) <= 9:
         raise SYNTAX_ERROR
@@ -88,7 +89,7 @@ def xpending(call: Call, argv: list[bytes]) -> Reply:
     count = integer(argv[at + 2])
     start = parse_start(argv[at])
     end = parse_end(argv[at + 1])
-    _, group = _group_of(call.db.read(argv[1], Stream), argv)
+    _, group = group_of(call.db.read(argv[1], Stream), argv)
     if at + 3 == len(argv):
         pending = group.pending.items(start)
     elif argv[at + 3] in group.consumers:
@@ -102,9 +103,11 @@ def xpending(call: Call, argv: list[bytes]) -> Reply:
         if entry_id > end:
             break
         idle_ms = call.now_ms - entry.delivery_time_ms
-        if min_idle_ms and idle_ms < min_idle_ms:
+        is_released = entry.consumer is group.nobody
+        if min_idle_ms and idle_ms < min_idle_ms and not is_released:
             continue
-        found.append([id_text(entry_id), entry.consumer.name, max(idle_ms, 0), entry.delivery_count])
+        shown_ms = -1 if is_released else max(idle_ms, 0)
+        found.append([id_text(entry_id), entry.consumer.name, shown_ms, entry.delivery_count])
         if len(found) == count:
             break
     return found
@@ -178,7 +181,7 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
     there is no such group.
     """
     key = argv[1]
-    stream, group = _group_of(call.db.read_to_change(key, Stream), argv)
+    stream, group = group_of(call.db.read_to_change(key, Stream), argv)
     min_idle_ms = integer(argv[4], _bad_number("min-idle-time", "XCLAIM"))
     ids: list[tuple[StreamId, bytes]] = []
     for text in argv[5:]:
@@ -209,13 +212,17 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
                 continue
             group.deliver([entry_id], consumer, now_ms)
             entry = consumer.pending[entry_id]
-        elif min_idle_ms > 0 and now_ms - entry.delivery_time_ms < min_idle_ms:
+        elif (
+            min_idle_ms > 0
+            and now_ms - entry.delivery_time_ms < min_idle_ms
+            and entry_id not in group.released
+        ):
             continue
         group.assign(entry_id, entry, consumer, time_ms)
         if options.delivery_count >= 0:
             entry.delivery_count = options.delivery_count
         elif not options.returns_ids:
-            entry.delivery_count += 1
+            count_delivery(call, entry)
         consumer.active_ms = now_ms
         found.append(_claimed(stream, entry_id, returns_id=options.returns_ids))
         propagate_claim(call, key, argv[2], group.last_id, text, entry)
@@ -279,7 +286,7 @@ def xautoclaim(call: Call, argv: list[bytes]) -> Reply:
         else:
             raise SYNTAX_ERROR
         at += 1
-    stream, group = _group_of(call.db.read_to_change(key, Stream), argv)
+    stream, group = group_of(call.db.read_to_change(key, Stream), argv)
     if count > _MOST_ALLOCATED:
         raise _COUNT_TOO_HIGH
     consumer = consumer_of(call, key, group, argv[3])
@@ -293,12 +300,16 @@ def xautoclaim(call: Call, argv: list[bytes]) -> Reply:
             propagate_claim(call, key, argv[2], group.last_id, text, entry)
             group.forget(entry_id)
             deleted.append(text)
-        elif min_idle_ms > 0 and now_ms - entry.delivery_time_ms < min_idle_ms:
+        elif (
+            min_idle_ms > 0
+            and now_ms - entry.delivery_time_ms < min_idle_ms
+            and entry_id not in group.released
+        ):
             continue
         else:
             group.assign(entry_id, entry, consumer, now_ms)
             if not returns_ids:
-                entry.delivery_count += 1
+                count_delivery(call, entry)
             consumer.active_ms = now_ms
             found.append(_claimed(stream, entry_id, returns_id=returns_ids))
             propagate_claim(call, key, argv[2], group.last_id, text, entry)

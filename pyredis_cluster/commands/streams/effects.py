@@ -1,10 +1,17 @@
-"""Propagates to replicas and the AOF what consumer groups of streams have read."""
+"""Records what consumer groups of streams have read, and propagates it to replicas and the AOF."""
 
 from __future__ import annotations
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.keyspace.types.stream import PendingEntry, StreamGroup
 from pyredis_cluster.keyspace.types.stream_id import StreamId, id_text
+from pyredis_cluster.protocol.numbers import INT64_MAX
+
+
+def count_delivery(call: Call, entry: PendingEntry) -> None:
+    """Count one more delivery. In versions with XNACK, the count that its FATAL sets is final."""
+    if entry.delivery_count != INT64_MAX or not call.keyspace.limits.has_rdb_14:
+        entry.delivery_count += 1
 
 
 def propagate_claim(

@@ -245,3 +245,11 @@ streams.since(
     history="Added the `idmp-duration`, `idmp-maxsize`, `pids-tracked`, `iids-tracked`, `iids-added` and "
     "`iids-duplicates` fields for IDMP tracking.",
 )
+streams.since(
+    "8.8.0",
+    "XADD",
+    syntax=XADD_SYNTAX.format("idmp=[IDMPAUTO pid:string | IDMP idmp=(pid:string iid:string)]@8.6.0"),
+)
+streams.since(
+    "8.8.0", "XCFGSET", syntax="key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]"
+)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from pyredis_cluster.commands.streams.effects import propagate_claim, propagate_last_id
+from pyredis_cluster.commands.streams.effects import count_delivery, propagate_claim, propagate_last_id
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import consumer_of
 from pyredis_cluster.commands.streams.ids import parse_id
@@ -228,7 +228,7 @@ def _pending(
             reply = b"*2\r\n$%d\r\n%b\r\n%b\r\n" % (len(text), text, nothing)
         else:
             group.assign(entry_id, entry, consumer, call.now_ms)
-            entry.delivery_count += 1
+            count_delivery(call, entry)
         found.append(reply)
         if len(found) == count:
             break

@@ -169,10 +169,13 @@ def _delete(call: Call, key: bytes) -> int:
     return 1
 
 
-def _set_handler(known: Known, *, delete: DeleteOverdue | None = None) -> Handler:
+def _set_handler(
+    known: Known, *, delete: DeleteOverdue | None = None, counts_expiry: bool = False
+) -> Handler:
     """Make a handler for SET with the options `known`. It replies nil if a comparison prevents the change.
 
-    With `delete`, a time in the past deletes the key instead of setting it.
+    With `delete`, a time in the past deletes the key instead of setting it. With `counts_expiry`, that counts
+    as an expired key, even if there was none.
     """
 
     def run(call: Call, argv: list[bytes]) -> Reply:
@@ -191,8 +194,10 @@ def _set_handler(known: Known, *, delete: DeleteOverdue | None = None) -> Handle
                 call.propagate(*options.rewritten(without=GET))
             elif when_ms is not None and not flags & PXAT:
                 call.propagate(b"SET", key, argv[2], b"PXAT", b"%d" % when_ms)
-        elif call.db.write_any(key) is not None:
-            delete(call, key)
+        else:
+            call.keyspace.expired_keys += counts_expiry
+            if call.db.write_any(key) is not None:
+                delete(call, key)
         return old_data if flags & GET else OK
 
     return run
@@ -221,6 +226,7 @@ strings.since(
     f"IFDEQ ifdeq-digest:integer@8.4.0 | IFDNE ifdne-digest:integer@8.4.0]@2.6.12 {_AFTER_CONDITION}",
     history="Added 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE' options.",
 )(_set_handler(_REDIS_OPTIONS))
+strings.since("8.8.0", "SET")(_set_handler(_REDIS_OPTIONS, delete=delete_overdue, counts_expiry=True))
 strings.since("valkey-8.0.0", "SET")(_set_handler(SET_OPTIONS, delete=delete_overdue))
 strings.since(
     "valkey-8.1.0",

@@ -2,16 +2,42 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from pyredis_cluster.config.directive import (
     Declarations,
     count,
     number,
     size,
+    special,
 )
 from pyredis_cluster.config.kinds import (
     INT_MIN,
     LLONG_MAX,
+    BadValue,
+    Number,
 )
+
+
+class _SliceSize(Number):
+    def bounded(self, number: int) -> int:
+        if super().bounded(number).bit_count() != 1:
+            raise BadValue("array-slice-size must be a power of two")
+        return number
+
+
+class _MostSparse(Number):
+    def check(self, value: int, others: Mapping[str, Any]) -> None:
+        if 0 < value <= others["array-sparse-kmin"]:
+            raise BadValue("array-sparse-kmax must be greater than array-sparse-kmin when non-zero")
+
+
+class _LeastDense(Number):
+    def check(self, value: int, others: Mapping[str, Any]) -> None:
+        if 0 < others["array-sparse-kmax"] <= value:
+            raise BadValue("array-sparse-kmin must be less than array-sparse-kmax")
+
 
 ENCODINGS: Declarations = [
     count(
@@ -66,5 +92,22 @@ ENCODINGS: Declarations = [
         low=1,
         high=10_000,
         since="8.6.0",
+    ),
+    special(
+        "array-slice-size", _SliceSize(256, 65_536), 4096, "Indexes in a slice of a new array.", since="8.8.0"
+    ),
+    special(
+        "array-sparse-kmax",
+        _MostSparse(0, 256),
+        10,
+        "Largest sparse slice of an array; 0 makes all dense.",
+        since="8.8.0",
+    ),
+    special(
+        "array-sparse-kmin",
+        _LeastDense(0, 256),
+        5,
+        "Elements at which a dense slice becomes sparse again.",
+        since="8.8.0",
     ),
 ]

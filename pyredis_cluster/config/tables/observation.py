@@ -90,6 +90,17 @@ OBSERVATION: Declarations = [
         since="8.6.0",
     ),
     changed("notify-keyspace-events", "8.2.0", kind=KeyspaceEvents(with_overwrites=True)),
+    changed("notify-keyspace-events", "8.8.0", kind=KeyspaceEvents(with_overwrites=True, with_subkeys=True)),
+    number(
+        "slowlog-entry-max-argc", 32, "Arguments that an entry of the slow log keeps.", low=2, since="8.8.0"
+    ),
+    count(
+        "slowlog-entry-max-string-len",
+        128,
+        "Bytes of each argument that the slow log keeps.",
+        low=1,
+        since="8.8.0",
+    ),
     *_command_log("request"),
     *_command_log("reply"),
     renamed("slowlog-log-slower-than", "valkey-8.1.0", "commandlog-execution-slower-than"),

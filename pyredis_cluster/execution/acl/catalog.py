@@ -63,6 +63,7 @@ class Catalog:
         """Whether new users have the rule `sanitize-payload`, as in Redis 7.2 and later."""
         self.has_selectors = of >= (7, 0)
         """Whether rules can contain selectors, and key patterns like `%R~`, as since Redis 7.0."""
+        self._known_categories = ~Category(0) if has(of, "8.8.0") else ~Category.ARRAY
         self._declared = commands
         self._is_sentinel = is_sentinel
         self._members: dict[bytes, CommandSet] = {}
@@ -88,7 +89,7 @@ class Catalog:
     def category_names(self) -> list[bytes]:
         """The names of all categories in Redis's order, those of modules last."""
         of_modules = [name for each in self._declared.values() for name in each.module_categories]
-        return list(dict.fromkeys((*category_names(~Category(0)), *of_modules)))
+        return list(dict.fromkeys((*category_names(self._known_categories), *of_modules)))
 
     @cached_property
     def _bits(self) -> dict[bytes, int]:

@@ -13,6 +13,7 @@ from pyredis_cluster.execution.declarations.keyspec import (
     NOT_KEY,
     VARIABLE_FLAGS,
     KeyFlag,
+    KeyRange,
     KeySpec,
     KeyUnknown,
 )
@@ -60,7 +61,9 @@ def key_accesses(command: Command, argv: list[bytes]) -> list[tuple[int, KeyFlag
             continue
         positions = spec.positions(argv)
         if positions is None:
-            return []
+            # The command's own function may confirm that no key is missing, as for PFMERGE without sources.
+            get_keys = command.get_keys if isinstance(spec, KeyRange) else None
+            return places if get_keys and get_keys(argv) == [place for place, _ in places] else []
         flags = _flags(command, spec.flags, argv)
         places.extend((position, flags) for position in positions)
     return places

@@ -74,6 +74,7 @@ class Client:
         "on_authentication",
         "out",
         "patterns",
+        "reads",
         "reply_off",
         "resp",
         "running_argv",
@@ -104,7 +105,7 @@ class Client:
         self.created_ms = now_ms
         self.last_interaction_ms = self.created_ms
         self.last_entry: Entry | None = None
-        self.commands = self.net_input_bytes = self.net_output_bytes = 0
+        self.commands = self.reads = self.net_input_bytes = self.net_output_bytes = 0
         """Totals for CLIENT LIST. The bytes are only complete in versions that show them."""
         self.is_readonly = False
         self.follows_redirects = False

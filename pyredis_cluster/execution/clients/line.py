@@ -65,6 +65,10 @@ def client_line(session: Session) -> bytes:
         finished = session.commands - (session.blocked is not None)
         totals = (session.net_input_bytes, session.net_output_bytes, finished)
         line += b" tot-net-in=%d tot-net-out=%d tot-cmds=%d" % totals
+    if has(version, "8.8.0"):
+        line = line.replace(b" tot-mem=", b" omem-shared=0 omem-unshared=0 tot-mem=", 1)
+        pipelines = (session.reads, session.commands + 1, session.reads)
+        line += b" read-events=%d avg-pipeline-len-sum=%d avg-pipeline-len-cnt=%d" % pipelines
     if has(version, "valkey-8.1.0"):
         line = line.replace(b" db=", b" capa=%b db=" % client_capabilities(session), 1)
     if version > DEFAULT:

@@ -104,6 +104,7 @@ class Category(Flag):
     LIST = auto()
     HASH = auto()
     STRING = auto()
+    ARRAY = auto()
     BITMAP = auto()
     HYPERLOGLOG = auto()
     GEO = auto()

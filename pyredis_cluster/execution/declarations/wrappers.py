@@ -51,6 +51,16 @@ def _full(reply: Reply) -> Reply:
     return reply
 
 
+def inserted(stats: dict[str, Reply], after: str, added: dict[str, Reply]) -> dict[str, Reply]:
+    """A copy of `stats` with the fields `added` inserted after the field `after`."""
+    shown = {}
+    for name, value in stats.items():
+        shown[name] = value
+        if name == after:
+            shown |= added
+    return shown
+
+
 def without_fields(*names: str) -> Callable[[Handler], Handler]:
     """Make a wrapper for handlers that removes the fields `names` from all maps in the reply."""
 

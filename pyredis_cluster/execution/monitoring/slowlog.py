@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from pyredis_cluster.execution.clients.gate_bits import GATE_SLOWLOG_ALL
 from pyredis_cluster.execution.declarations.command import SKIP_SLOWLOG, CommandFlag
 from pyredis_cluster.execution.monitoring.redaction import redacted
+from pyredis_cluster.execution.monitoring.statistics import Statistics
 from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 MAX_ARGUMENTS = 32
 MAX_ARGUMENT_BYTES = 128
 
+_ENTRY_LIMITS = ("slowlog-entry-max-argc", "slowlog-entry-max-string-len")
 _NEVER_LOGGED = SKIP_SLOWLOG | CommandFlag.SKIP_COMMANDLOG
 _EACH_TIMED_BELOW_US = 1000
 """If `slowlog-log-slower-than` is below this, even the commands of short scripts are timed one by one."""
@@ -49,6 +51,7 @@ class RequestLog:
         self._script_address = b"" if self._config.version >= (7, 2) else b"?:0"
         self._next_id = 0
         self._max_entries = 0
+        self._entry_limits = MAX_ARGUMENTS, MAX_ARGUMENT_BYTES
 
     def _add(self, session: Client, argv: list[bytes], amount: int) -> None:
         """Log a request with its time or size, unless its command is never logged."""
@@ -65,15 +68,21 @@ class RequestLog:
             id=self._next_id,
             unix_s=self._unix_ns() // 1_000_000_000,
             elapsed_us=amount,
-            argv=shortened(redacted(argv, self._table.declared_name(argv[0]), self._config.version)),
+            argv=shortened(
+                redacted(argv, self._table.declared_name(argv[0]), self._config.version), *self._entry_limits
+            ),
             address=self._script_address
             if session.is_script
             else session.address.encode("utf-8", "surrogateescape"),
             name=session.name,
         )
+        self._count(entry.command.name if entry is not None else "", amount)
         self._next_id += 1
         self.entries.appendleft(logged)
         self._trim()
+
+    def _count(self, command: str, amount: int) -> None:
+        """Called for each request that is logged."""
 
     def clear(self) -> None:
         """Delete all entries. Their numbers are not used again."""
@@ -88,22 +97,36 @@ class SlowLog(RequestLog):
     """The slow log of one server. Directives: `slowlog-log-slower-than`, `slowlog-max-len`."""
 
     def __init__(
-        self, config: Config, table: CommandTable, unix_ns: Callable[[], int], set_gate: SetGate
+        self,
+        config: Config,
+        table: CommandTable,
+        unix_ns: Callable[[], int],
+        set_gate: SetGate,
+        statistics: Statistics | None = None,
     ) -> None:
         super().__init__(config, table, unix_ns)
         self._set_gate = set_gate
+        self._statistics = statistics or Statistics()
         self._threshold_ns = -1
-        for name in ("slowlog-log-slower-than", "slowlog-max-len"):
+        for name in ("slowlog-log-slower-than", "slowlog-max-len", *filter(config.has, _ENTRY_LIMITS)):
             self._config.on_change(name, self.configure)
         self.configure()
 
     def configure(self) -> None:
-        """Apply the directives `slowlog-log-slower-than` and `slowlog-max-len`."""
+        """Apply the directives `slowlog-*`."""
+        if self._config.has(_ENTRY_LIMITS[0]):
+            arguments, size = map(self._config.integer, _ENTRY_LIMITS)
+            self._entry_limits = arguments, size
         threshold_us = self._config.integer("slowlog-log-slower-than")
         self._threshold_ns = threshold_us * 1000
         self._set_gate(GATE_SLOWLOG_ALL, 0 <= threshold_us < _EACH_TIMED_BELOW_US)
         self._max_entries = self._config.integer("slowlog-max-len")
         self._trim()
+
+    def _count(self, command: str, amount: int) -> None:
+        totals = self._statistics.slow_commands
+        count, total_us, longest_us = totals.get(command, (0, 0, 0))
+        totals[command] = count + 1, total_us + amount, max(longest_us, amount)
 
     def note(self, session: Client, argv: list[bytes], elapsed_ns: int) -> None:
         """Log a request if it took at least the threshold."""
@@ -111,13 +134,15 @@ class SlowLog(RequestLog):
             self._add(session, argv, elapsed_ns // 1000)
 
 
-def shortened(argv: list[bytes]) -> list[bytes]:
-    """At most 32 arguments of at most 128 bytes, with notes on how much was left out."""
-    kept = argv if len(argv) <= MAX_ARGUMENTS else argv[: MAX_ARGUMENTS - 1]
+def shortened(
+    argv: list[bytes], most: int = MAX_ARGUMENTS, most_bytes: int = MAX_ARGUMENT_BYTES
+) -> list[bytes]:
+    """At most `most` arguments of at most `most_bytes`, with notes on how much was left out."""
+    kept = argv if len(argv) <= most else argv[: most - 1]
     words = [
         word
-        if len(word) <= MAX_ARGUMENT_BYTES
-        else b"%b... (%d more bytes)" % (word[:MAX_ARGUMENT_BYTES], len(word) - MAX_ARGUMENT_BYTES)
+        if len(word) <= most_bytes
+        else b"%b... (%d more bytes)" % (word[:most_bytes], len(word) - most_bytes)
         for word in kept
     ]
     if len(kept) < len(argv):

@@ -51,6 +51,8 @@ class Statistics:
     acl_denials: dict[Reason, int] = field(default_factory=lambda: dict.fromkeys(Reason, 0))
     errors: dict[bytes, int] = field(default_factory=dict)
     """Maps error codes to the number of replies with them."""
+    slow_commands: dict[str, tuple[int, int, int]] = field(default_factory=dict)
+    """For each command: its entries in the slow log so far, and their total and longest microseconds."""
     slot_import_bytes: int = 0
     slot_export_bytes: int = 0
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator
-from typing import Any, Protocol, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
-Entry = TypeVar("Entry", bound=tuple[Any, ...])
+if TYPE_CHECKING:
+    from _typeshed import SupportsAllComparisons
+
+Entry = TypeVar("Entry", bound="SupportsAllComparisons")
 
 PLAIN_MAX = 4096
 """Up to this number of entries, one plain list is faster than a SortedList."""

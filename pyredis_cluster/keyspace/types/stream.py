@@ -467,7 +467,9 @@ class Stream(Value):
         for node in self.nodes:
             node._check()
         for group in self.groups.values():
-            owned = [each for consumer in group.consumers.values() for each in consumer.pending.items()]
+            owners = (*group.consumers.values(), group.nobody)
+            assert sorted(group.released) == list(group.nobody.pending)
+            owned = [each for consumer in owners for each in consumer.pending.items()]
             assert sorted(owned, key=lambda each: each[0]) == list(group.pending.items())
             for name, consumer in group.consumers.items():
                 assert consumer.name == name

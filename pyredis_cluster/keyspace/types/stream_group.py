@@ -109,13 +109,17 @@ class StreamGroup:
     added to the stream up to and including that entry, or None if the number is unknown.
     """
 
-    __slots__ = ("_by_time", "consumers", "entries_read", "last_id", "pending")
+    __slots__ = ("_by_time", "consumers", "entries_read", "last_id", "nobody", "pending", "released")
 
     def __init__(self, last_id: StreamId, entries_read: int | None) -> None:
         self.last_id = last_id
         self.entries_read = entries_read
         self.pending = PendingEntries()
         self.consumers: dict[bytes, StreamConsumer] = {}
+        self.released: dict[StreamId, None] = {}
+        """The pending entries that XNACK gave back, in that order. Their delivery time is 0."""
+        self.nobody = StreamConsumer(b"", 0)
+        """The owner of the released entries. It is not one of `consumers`."""
         self._by_time: Order[tuple[int, StreamId]] | None = None
 
     def sorted_consumers(self) -> list[StreamConsumer]:
@@ -155,6 +159,7 @@ class StreamGroup:
         """Record that a pending entry was delivered again, to `consumer` at `time_ms`."""
         if consumer is not entry.consumer:
             entry.consumer.pending.pop(entry_id)
+            self.released.pop(entry_id, None)
             consumer.pending.add({entry_id: entry})
             entry.consumer = consumer
         if self._by_time is not None:
@@ -162,12 +167,20 @@ class StreamGroup:
             self._by_time.add((time_ms, entry_id))
         entry.delivery_time_ms = time_ms
 
+    def release(self, entry_id: StreamId, delivery_count: int) -> None:
+        """Make an entry pending without a consumer, as the last of the released ones."""
+        self.forget(entry_id)
+        self.add(entry_id, PendingEntry(self.nobody, 0, delivery_count))
+        self.released[entry_id] = None
+
     def forget(self, entry_id: StreamId) -> bool:
         """Remove a pending entry that was acknowledged or deleted. Returns whether it was pending."""
         entry = self.pending.pop(entry_id)
         if entry is None:
             return False
         entry.consumer.pending.pop(entry_id)
+        if entry.consumer is self.nobody:
+            del self.released[entry_id]
         if self._by_time is not None:
             self._by_time.remove((entry.delivery_time_ms, entry_id))
         return True
@@ -183,6 +196,7 @@ class StreamGroup:
         for name, consumer in self.consumers.items():
             made.consumers[name] = StreamConsumer(name, consumer.seen_ms, consumer.active_ms)
         for entry_id, entry in self.pending.items():
-            owner = made.consumers[entry.consumer.name]
+            owner = made.nobody if entry_id in self.released else made.consumers[entry.consumer.name]
             made.add(entry_id, PendingEntry(owner, entry.delivery_time_ms, entry.delivery_count))
+        made.released = dict(self.released)
         return made

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, cast
 
+from pyredis_cluster.keyspace.types.array import Array
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
@@ -96,6 +97,11 @@ def _commands(key: bytes, value: Value, expire_ms: int | None) -> Iterator[Reque
         if value.has_field_times:
             for field, when_ms in cast("TimedHash", value).times.items():
                 yield [b"HPEXPIREAT", key, b"%d" % when_ms, b"FIELDS", b"1", field]
+    elif isinstance(value, Array):
+        pairs = ((b"%d" % index, element) for index, element in value.items())
+        yield from _in_parts(b"ARMSET", key, chain.from_iterable(pairs), 2)
+        if value.cursor:
+            yield [b"ARSEEK", key, b"%d" % value.cursor]
     elif isinstance(value, ModuleValue) and (commands := value.aof_commands(key)) is not None:
         yield from commands
     else:

@@ -40,6 +40,8 @@ _VERSION_OF_TYPE = {
     opcodes.TYPE_STREAM_LISTPACKS_2: 10,
     opcodes.TYPE_STREAM_LISTPACKS_3: 11,
     opcodes.TYPE_STREAM_LISTPACKS_4: opcodes.REDIS_8_6_VERSION,
+    opcodes.TYPE_STREAM_LISTPACKS_5: opcodes.REDIS_8_8_VERSION,
+    opcodes.TYPE_ARRAY: opcodes.REDIS_8_8_VERSION,
     opcodes.TYPE_HASH_2: opcodes.VALKEY_VERSION,
     opcodes.TYPE_HASH_METADATA: opcodes.REDIS_7_4_VERSION,
     opcodes.TYPE_HASH_LISTPACK_EX: opcodes.REDIS_7_4_VERSION,
@@ -53,6 +55,7 @@ _OF_VALKEY_8: Final = frozenset(range(1, opcodes.RDB_VERSION + 1))
 _OF_VALKEY_9: Final = _OF_VALKEY_8 | {opcodes.VALKEY_VERSION}
 _USUAL: Final = _OF_VALKEY_9 | {0, opcodes.REDIS_7_4_VERSION}
 _KNOWN: Final = _USUAL | {opcodes.REDIS_8_6_VERSION}
+_OF_REDIS_8_8: Final = _KNOWN | {opcodes.REDIS_8_8_VERSION}
 
 _WRONG_FOOTER = CommandError("ERR DUMP payload version or checksum are wrong")
 _BAD_FORMAT = CommandError("ERR Bad data format")
@@ -83,6 +86,8 @@ def accepted_versions(config: Config, *, is_replayed: bool) -> Container[int]:
     check = config.text("rdb-version-check") if config.has("rdb-version-check") else None
     if check == "relaxed":
         return range(1, 1 << 8 * _VERSION_BYTES)
+    if config.version >= (8, 8):
+        return _OF_REDIS_8_8
     if is_replayed or config.version >= (8, 6):
         return _KNOWN
     if check is None:

@@ -12,6 +12,7 @@ Each value is written in the oldest form that can hold all of it, so that old se
     11    intset                                        string of: width, count (4 bytes each), integers
     15    stream                                        see `encode_stream`; 19 and 21 hold more
     22-25 hash with fields that expire                  see `field_times`
+    28    array                                         see `arrays`
 
 A server that loads these forms chooses the same encodings as for new values.
 
@@ -24,6 +25,7 @@ import struct
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
+from pyredis_cluster.keyspace.types.array import Array
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
@@ -33,6 +35,7 @@ from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb import opcodes
+from pyredis_cluster.persistence.rdb.arrays import encode_array
 from pyredis_cluster.persistence.rdb.encode_stream import encode_stream
 from pyredis_cluster.persistence.rdb.encode_strings import encode_length, encode_string, encode_strings
 from pyredis_cluster.persistence.rdb.modules import encode_module_value
@@ -68,6 +71,8 @@ def encode_value(value: Value, compress: bool) -> tuple[int, Iterable[bytes]]:
         return opcodes.TYPE_ZSET_2, _scored(value, compress)
     if isinstance(value, Stream):
         return encode_stream(value, compress)
+    if isinstance(value, Array):
+        return opcodes.TYPE_ARRAY, encode_array(value, compress)
     if isinstance(value, ModuleValue):
         return opcodes.TYPE_MODULE_2, encode_module_value(value, compress)
     raise TypeError(f"no serialized form of {value.type_name!r}")

@@ -1,9 +1,9 @@
-"""Encodes streams; the module `streams` reads them and describes the layout of the four forms.
+"""Encodes streams; the module `streams` reads them and describes the layout of the five forms.
 
 Form 1 (type 15, before Redis 7.0) lacks the greatest deleted id, the number of entries ever added, and the
 number that each group has read. Form 2 (type 19, before 7.2) has these, but not when consumers last got an
 entry. Form 3 (type 21) adds that time. Form 4 (type 26) adds the idempotent producers of XADD, which only a
-server that emulates Redis 8.6 has.
+server that emulates Redis 8.6 or later has. Form 5 (type 27) adds the entries that XNACK has released.
 
 A server that loads an older form fills in the missing values by fixed rules. A stream is written in the
 oldest form for which these rules restore it exactly.
@@ -36,6 +36,7 @@ _TYPE_OF_FORM = {
     2: opcodes.TYPE_STREAM_LISTPACKS_2,
     3: opcodes.TYPE_STREAM_LISTPACKS_3,
     4: opcodes.TYPE_STREAM_LISTPACKS_4,
+    5: opcodes.TYPE_STREAM_LISTPACKS_5,
 }
 
 
@@ -52,7 +53,7 @@ def encode_stream(stream: Stream, compress: bool) -> tuple[int, Iterator[bytes]]
 
 def _oldest_form(stream: Stream) -> int:
     if stream.producers is not None:
-        return 4
+        return 5 if any(group.released for group in stream.groups.values()) else 4
     groups = stream.groups.values()
     if any(each.active_ms != each.seen_ms for group in groups for each in group.consumers.values()):
         return 3
@@ -121,6 +122,9 @@ def _encode_group(name: bytes, group: StreamGroup, form: int, compress: bool) ->
     yield encode_length(len(group.consumers))
     for consumer in group.sorted_consumers():
         yield from _encode_consumer(consumer, form, compress)
+    if form >= 5:
+        yield encode_length(len(group.released))
+        yield from [_ID.pack(*entry_id) for entry_id in group.released]
 
 
 def _encode_deliveries(pending: Iterable[tuple[StreamId, PendingEntry]]) -> Iterator[bytes]:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Literal
 
-from pyredis_cluster.persistence.rdb.opcodes import VALKEY_VERSION
+from pyredis_cluster.persistence.rdb.opcodes import REDIS_8_8_VERSION, VALKEY_VERSION
 from pyredis_cluster.persistence.rdb.writer import RdbWriter, file_version
 from pyredis_cluster.persistence.snapshot import Snapshot
 
@@ -93,6 +93,8 @@ def _joined(
 
 def _version(keyspace: Keyspace, has_functions: bool) -> int:
     """The RDB version for the header. Looks at all values of the databases with `had_field_times`."""
+    if keyspace.limits.has_rdb_14:
+        return REDIS_8_8_VERSION
     values = (value for db in keyspace.databases if db.had_field_times for value in db.values.values())
     return file_version(values, has_functions=has_functions)
 

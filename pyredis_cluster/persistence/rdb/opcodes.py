@@ -17,6 +17,8 @@ REDIS_7_4_VERSION: Final = 12
 """The RDB version of Redis 7.4. Written for hashes with expiring fields when emulating 7.4 or later."""
 REDIS_8_6_VERSION: Final = 13
 """The RDB version of Redis 8.6."""
+REDIS_8_8_VERSION: Final = 14
+"""The RDB version of Redis 8.8. Only a server that emulates 8.8 reads and writes it."""
 VALKEY_VERSION: Final = 80
 """The RDB version of Valkey 9. Written for hashes with expiring fields, unless emulating Redis 7.4+."""
 
@@ -89,6 +91,9 @@ PRE_GA: the forms of release candidates.
 """
 TYPE_STREAM_LISTPACKS_4: Final = 26
 """Redis 8.6: a stream with the recent messages of its producers."""
+TYPE_STREAM_LISTPACKS_5: Final = 27
+"""Redis 8.8: a stream whose groups have released entries."""
+TYPE_ARRAY: Final = 28
 
 OPCODE_SLOT_IMPORT: Final = 243
 """Valkey 9: a slot that was being imported."""

@@ -209,9 +209,8 @@ class RdbReader:
             raise RdbError("Wrong signature trying to load DB from file", 0)
         digits = header[len(opcodes.MAGIC_VALKEY if is_valkey else opcodes.MAGIC_REDIS) :]
         version = int(digits) if digits.isdigit() else 0
-        is_known = (
-            version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= opcodes.REDIS_8_6_VERSION
-        )
+        newest = opcodes.REDIS_8_8_VERSION if self._limits.has_rdb_14 else opcodes.REDIS_8_6_VERSION
+        is_known = version == opcodes.VALKEY_VERSION if is_valkey else 1 <= version <= newest
         if not is_known:
             raise RdbError(f"Can't handle RDB format version {version}", 0)
         self.version = version

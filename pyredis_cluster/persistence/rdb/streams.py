@@ -1,6 +1,6 @@
 """Reads streams from RDB data.
 
-A stream has one of four forms, which are the RDB types 15, 19, 21 and 26:
+A stream has one of five forms, which are the RDB types 15, 19, 21, 26 and 27:
 
     number of listpacks, each: id (a string of 16 bytes, big endian), listpack (a string)
     length, last id (two numbers)
@@ -11,7 +11,8 @@ A stream has one of four forms, which are the RDB types 15, 19, 21 and 26:
         number of consumers, each:
             name, seen time (8 bytes); from form 3: active time (8 bytes, -1: never)
             number of its pending entries, each: id (16 bytes)
-    form 4: see `stream_producers`
+        form 5: number of released entries, each: id (16 bytes), in the order of their release
+    from form 4: see `stream_producers`
 
 A listpack has the fields of its first entry, then the entries:
 
@@ -47,7 +48,7 @@ _NODE_CHECK_FAILED = "Stream listpack integrity check failed."
 def read_stream(data: bytes, position: int, form: int) -> tuple[Stream, int]:
     """Read a stream. Returns it with the position after it. Raises RdbError, IndexError.
 
-    `form` is 1 to 4, for the RDB types 15, 19, 21 and 26. A stream whose stored length differs from its
+    `form` is 1 to 5, for the RDB types 15, 19, 21, 26 and 27. A stream whose stored length differs from its
     number of entries is refused, because Redis trusts that length.
     """
     start = position
@@ -182,9 +183,24 @@ def _read_group(data: bytes, position: int, form: int, stream: Stream) -> tuple[
     count, position = read_length(data, position)
     for _ in range(_bounded(count, data, position)):
         position = _read_consumer(data, position, form, group, deliveries)
+    if form >= 5:
+        position = _read_released(data, position, group, deliveries)
     if len(group.pending) != len(deliveries):
         raise RdbError("Stream CG PEL entry without consumer", start)
     return group, position
+
+
+def _read_released(
+    data: bytes, position: int, group: StreamGroup, deliveries: dict[StreamId, tuple[int, int]]
+) -> int:
+    count, position = read_length(data, position)
+    for _ in range(_bounded(count, data, position)):
+        start = position
+        entry_id, position = _read_raw_id(data, position)
+        if entry_id not in deliveries or entry_id in group.pending:
+            raise RdbError("Stream NACK zone entry is not an unowned entry of the group PEL", start)
+        group.release(entry_id, deliveries[entry_id][1])
+    return position
 
 
 def _read_deliveries(data: bytes, position: int) -> tuple[dict[StreamId, tuple[int, int]], int]:

@@ -38,6 +38,7 @@ from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.moved import keep_old_names
 from pyredis_cluster.persistence.rdb import opcodes
+from pyredis_cluster.persistence.rdb.arrays import read_array
 from pyredis_cluster.persistence.rdb.errors import EmptyValueError, RdbError, short_read
 from pyredis_cluster.persistence.rdb.modules import read_module_value
 from pyredis_cluster.persistence.rdb.packed import (
@@ -81,6 +82,8 @@ def load_value(
     try:
         if loader is not None:
             return loader(data, offset, limits)
+        if limits.has_rdb_14 and kind in _LOADERS_OF_14:
+            return _LOADERS_OF_14[kind](data, offset, limits)
         if kind > opcodes.TYPE_STREAM_LISTPACKS_3:
             # Imported here, because few data sets have such hashes.
             from pyredis_cluster.persistence.rdb.field_times import read_hash_with_times
@@ -426,4 +429,8 @@ _LOADERS: Final[dict[int, _Loader]] = {
     opcodes.TYPE_HASH_LISTPACK: _hash_listpack,
     opcodes.TYPE_ZSET_LISTPACK: _sorted_set_listpack,
     opcodes.TYPE_SET_LISTPACK: _set_listpack,
+}
+_LOADERS_OF_14: Final[dict[int, _Loader]] = {
+    opcodes.TYPE_STREAM_LISTPACKS_5: _stream(5),
+    opcodes.TYPE_ARRAY: read_array,
 }

@@ -53,7 +53,8 @@ def holds_data(content: bytes | memoryview) -> bool:
     try:
         if not bytes(content[:6]).startswith(RDB_MAGICS):
             return bool(CommandReader(content).read(1))
-        RdbReader(content, _NoData(), EncodingLimits(), check_crc=False).advance(len(content))
+        limits = EncodingLimits(array_slice_size=1)  # with arrays, so that every RDB version is read
+        RdbReader(content, _NoData(), limits, check_crc=False).advance(len(content))
     except (_DataFoundError, RdbError, AofFormatError):
         return True
     return False

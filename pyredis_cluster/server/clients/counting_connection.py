@@ -55,6 +55,7 @@ class CountingConnection(ClientConnection):
             if not session.net_input_bytes and session.uses_tls:
                 _log_in(session, self._certified_names())
             session.net_input_bytes += len(data)
+            session.reads += 1
         ClientConnection.data_received(self, data)
 
     def _certified_names(self) -> list[bytes]:
