@@ -11,10 +11,17 @@ from tests.support.servers import real_program
 
 pytestmark = [pytest.mark.real_server, pytest.mark.long]
 
-OURS = ("redis-version", "valkey-version", "maint-", "enable-fault-", "cluster-announce-to-clients")
+OURS = (
+    "redis-version",
+    "valkey-version",
+    "modules",
+    "maint-",
+    "enable-fault-",
+    "cluster-announce-to-clients",
+)
 OF_THE_BUILD = ("tls-", "rdma-", "lua-enable-deprecated-api")
-CHECKED_LATER = ("dir", "locale-collate", "vset-")
-"""`load_text` has no directories. Real servers check the other two after they have read the file."""
+CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-")
+"""`load_text` has no directories. Real servers check the others after they have read the file."""
 UNCHECKED_IN_6_2 = ("save", "unixsocketperm")
 
 
