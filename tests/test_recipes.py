@@ -30,6 +30,7 @@ DOCUMENTS = (
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",
     "docs/reference/probabilistic-types.md",
+    "docs/reference/time-series.md",
     "docs/tasks/replaying-a-failed-test.md",
     "docs/tasks/sentinel.md",
     "docs/reference/valkey.md",

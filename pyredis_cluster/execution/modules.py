@@ -144,7 +144,9 @@ class BareCommands(Additions):
         super().__init__("module")
         self._module = module
 
-    def add(self, name: str, handler: Handler, flags: CommandFlag, keys: KeyRange, category: bytes) -> None:
+    def add(
+        self, name: str, handler: Handler, flags: CommandFlag, keys: KeyRange | None, category: bytes
+    ) -> None:
         """Declare a command whose handler checks the number of arguments. `category` is the module's own."""
         self._store(
             Command(
@@ -153,7 +155,7 @@ class BareCommands(Additions):
                 arity=-1,
                 flags=flags | CommandFlag.MODULE,
                 categories=Category(0),
-                keys=(replace(keys, flags=RW | ACCESS | UPDATE),),
+                keys=() if keys is None else (replace(keys, flags=RW | ACCESS | UPDATE),),
                 since="1.0.0",
                 group=self.name,
                 tips=(),

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log import Log
 
-_IN_STOCK_FILES: Final = frozenset({"rediscompat.so", "redisgears.so", "redistimeseries.so"})
+_IN_STOCK_FILES: Final = frozenset({"rediscompat.so", "redisgears.so"})
 """Modules that the configurations of Redis Stack and Redis 8 load, whether or not anybody uses them."""
 
 

@@ -69,7 +69,7 @@ def dump(call: Call, argv: list[bytes]) -> Reply:
     value = call.db.read_any(argv[1])
     if value is None:
         return None
-    return dump_payload(value, compress=call.server.config.flag("rdbcompression"))
+    return dump_payload(value.for_dump(), compress=call.server.config.flag("rdbcompression"))
 
 
 @dataclass(slots=True)

@@ -122,7 +122,7 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
         if value is not None:
             when_ms = db.expires.get(key)
             ttl_ms = 0 if when_ms is None else max(when_ms - call.now_ms, 1)
-            restores.append([name, key, b"%d" % ttl_ms, dump_payload(value, compress=compress)])
+            restores.append([name, key, b"%d" % ttl_ms, dump_payload(value.for_dump(), compress=compress)])
             if options.may_replace:
                 restores[-1].append(b"REPLACE")
     if not restores:

@@ -45,6 +45,10 @@ class Value:
         """An independent copy of the value. O(n)."""
         raise NotImplementedError
 
+    def for_dump(self) -> Self:
+        """The value as DUMP and MIGRATE encode it: without the parts that refer to other keys."""
+        return self
+
     def __len__(self) -> int:
         """Number of elements; of a string, its length in bytes. O(1)."""
         raise NotImplementedError

@@ -1,0 +1,79 @@
+"""Declares the commands as the real module does, and has what their handlers share."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+from decimal import Decimal
+from typing import Final
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import CommandFlag, Handler
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.modules import BareCommands
+from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.modules.timeseries import TimeSeries
+from pyredis_cluster.modules.timeseries.chunks import Sample
+from pyredis_cluster.modules.timeseries.series import Series
+from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, wrong_arity
+from pyredis_cluster.protocol.reply import Reply, Status
+
+commands = BareCommands(TimeSeries)
+
+_FIRST_KEY: Final = KeyRange(1)
+
+
+def command(
+    name: str, flags: CommandFlag, least: int, most: int = 1 << 63, keys: KeyRange | None = _FIRST_KEY
+) -> Callable[[Handler], Handler]:
+    """Declare a command whose requests have from `least` to `most` words."""
+
+    def declare(handler: Handler) -> Handler:
+        def checked(call: Call, argv: list[bytes]) -> Reply:
+            if least <= len(argv) <= most:
+                return handler(call, argv)
+            raise arity_error(argv)
+
+        commands.add(name, checked, flags, keys, b"timeseries")
+        return handler
+
+    return declare
+
+
+def error(text: str) -> CommandError:
+    """An error of the module."""
+    return CommandError(f"ERR TSDB: {text}")
+
+
+def arity_error(argv: list[bytes]) -> CommandError:
+    """The error for a request with too few or too many words."""
+    return wrong_arity(argv[0].lower().decode())
+
+
+def existing(value: Value | None) -> Series:
+    """`value`, if it is a series. Raises CommandError."""
+    if value is None:
+        raise error("the key does not exist")
+    if type(value) is not Series:
+        raise CommandError(b"ERR " + WRONG_TYPE.message)
+    return value
+
+
+def sample_replies(call: Call, samples: Iterable[Sample]) -> list[Reply]:
+    """Samples as pairs. In RESP2 a value is a simple string."""
+    return list(samples) if call.resp >= 3 else [(time, Status(_text_of(value))) for time, value in samples]
+
+
+def pairs_reply(call: Call, pairs: Iterable[tuple[bytes, Reply]]) -> Reply:
+    """A map, or in RESP2 a list of pairs."""
+    return dict(pairs) if call.resp >= 3 else list(pairs)
+
+
+def _text_of(value: float) -> bytes:
+    """The shortest digits. Numbers below 1 and very large ones have an exponent, as in `2.5E-1`."""
+    if not math.isfinite(value):
+        return str(Decimal(value)).encode()
+    if 1 <= abs(value) < 1e16 or not value:
+        return repr(value).removesuffix(".0").encode()
+    digits = Decimal(repr(value)).normalize()
+    return format(digits, "f" if digits.as_tuple().exponent == 0 else "E").replace("+", "").encode()

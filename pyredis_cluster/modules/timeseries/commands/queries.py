@@ -1,0 +1,185 @@
+"""The commands that find series by their labels. In a cluster they cover all shards."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.modules.timeseries import TimeSeries
+from pyredis_cluster.modules.timeseries.aggregators import AGGREGATORS
+from pyredis_cluster.modules.timeseries.catalog import Filter
+from pyredis_cluster.modules.timeseries.commands.arguments import Words, filters_of, range_of
+from pyredis_cluster.modules.timeseries.commands.declaring import (
+    arity_error,
+    error,
+    pairs_reply,
+    sample_replies,
+)
+from pyredis_cluster.modules.timeseries.commands.reads import last_of, last_reply, samples_of
+from pyredis_cluster.modules.timeseries.commands.shards import Found, on_shards
+from pyredis_cluster.modules.timeseries.ranges import reduced
+from pyredis_cluster.modules.timeseries.series import Labels, Series
+from pyredis_cluster.protocol.numbers import INT64_MAX
+from pyredis_cluster.protocol.reply import Reply, SetReply
+
+_REDUCERS: Final = AGGREGATORS.keys() - {b"first", b"last", b"twa"}
+_MOST_SELECTED: Final = 50
+_ENDS_OF_SELECTION: Final = (
+    b"FILTER",
+    b"AGGREGATION",
+    b"GROUPBY",
+    b"REDUCE",
+    b"FILTER_BY_VALUE",
+    b"FILTER_BY_TS",
+    b"COUNT",
+    b"WITHLABELS",
+)
+
+
+def _matching(call: Call, filters: Sequence[Filter]) -> Iterator[Series]:
+    for key in call.server.modules[TimeSeries].catalog.find(call.db, filters):
+        if isinstance(series := call.db.read_any(key), Series):
+            yield series
+
+
+def _rows_reply(call: Call, rows: Iterable[Sequence[Reply]]) -> Reply:
+    """A list of rows, or in RESP3 a map from the first element of each to the others."""
+    return {row[0]: row[1:] for row in rows} if call.resp >= 3 else list(rows)
+
+
+class _Shown:
+    """The labels that a reply has: [WITHLABELS | SELECTED_LABELS name ...]"""
+
+    def __init__(self, words: Words) -> None:
+        self.is_all = bool(words.find(b"WITHLABELS"))
+        self._names: list[bytes] = []
+        if position := words.find(b"SELECTED_LABELS"):
+            end = min(words.find(keyword, position) or len(words.argv) for keyword in _ENDS_OF_SELECTION)
+            self._names = words.argv[position + 1 : end]
+            if len(self._names) > _MOST_SELECTED:
+                raise error("reached max size for SELECT_LABELS")
+            if not self._names:
+                raise error("SELECT_LABELS should have at least 1 parameter")
+            if self.is_all:
+                raise error("cannot accept WITHLABELS and SELECT_LABELS together")
+
+    def reply(self, call: Call, labels: Labels) -> Reply:
+        if self.is_all:
+            return pairs_reply(call, labels)
+        by_name = {name.lower(): (name, value) for name, value in reversed(labels)}
+        return pairs_reply(call, [by_name.get(name.lower(), (name, None)) for name in self._names])
+
+
+class _QueryIndex:
+    """TS.QUERYINDEX filter [filter ...]
+
+    The keys. As in the real module, they are those of all databases.
+    """
+
+    def __init__(self, argv: list[bytes]) -> None:
+        self._filters = filters_of(argv[1:])
+
+    def part(self, call: Call) -> list[Found]:
+        catalog = call.server.modules[TimeSeries].catalog
+        return [
+            Found(key, (), [])
+            for db in call.keyspace.databases
+            for key in catalog.find(db, self._filters)
+            if db.peek_only(key) is not None
+        ]
+
+    def merge(self, call: Call, found: list[Found]) -> Reply:
+        return SetReply(each.key for each in found)
+
+
+class _MGet:
+    """TS.MGET [LATEST] [WITHLABELS | SELECTED_LABELS name ...] FILTER filter [filter ...]
+
+    For each series its key, its labels and its last sample.
+    """
+
+    def __init__(self, argv: list[bytes]) -> None:
+        words = Words(argv)
+        if not (position := words.find(b"FILTER")):
+            raise arity_error(argv)
+        self._wants_latest = 0 < words.find(b"LATEST") < position
+        self._shown = _Shown(words)
+        self._filters = filters_of(argv[position + 1 :])
+
+    def part(self, call: Call) -> list[Found]:
+        return [
+            Found(each.key, each.labels, last_of(call, each, wants_latest=self._wants_latest))
+            for each in _matching(call, self._filters)
+        ]
+
+    def merge(self, call: Call, found: list[Found]) -> Reply:
+        rows = [(key, self._shown.reply(call, labels), last_reply(call, last)) for key, labels, last in found]
+        return _rows_reply(call, rows)
+
+
+class _MRange:
+    """TS.MRANGE from to [options of TS.RANGE] [WITHLABELS | SELECTED_LABELS name ...] FILTER filter
+    [filter ...] [GROUPBY label REDUCE reducer], and TS.MREVRANGE
+
+    For each series or group its name, its labels and its samples. RESP3 also says how these were made.
+    """
+
+    def __init__(self, argv: list[bytes]) -> None:
+        words = Words(argv)
+        self._range = range_of(words, 1)
+        if not (position := words.find(b"FILTER")):
+            raise error("missing FILTER argument")
+        self._shown = _Shown(words)
+        end = words.find(b"GROUPBY") or len(argv)
+        if end < position:
+            raise error("GROUPBY should always come after filter")
+        if end == position + 1:
+            raise error("missing labels for filter argument")
+        self._filters = filters_of(argv[position + 1 : end])
+        self._label = self._reducer = b""
+        if grouping := argv[end:]:
+            if len(grouping) != 4 or grouping[2].upper() != b"REDUCE":
+                raise arity_error(argv)
+            self._label, self._reducer = grouping[1], grouping[3].lower()
+            if self._reducer not in _REDUCERS:
+                raise error("Invalid reducer type")
+
+    def part(self, call: Call) -> list[Found]:
+        query, matching = self._range, _matching(call, self._filters)
+        if self._reducer and query.is_reversed and query.buckets:  # Groups are reversed only at the end.
+            query = replace(query, is_reversed=False, count=INT64_MAX)
+        return [Found(each.key, each.labels, samples_of(call, each, query)) for each in matching]
+
+    def merge(self, call: Call, found: list[Found]) -> Reply:
+        if self._reducer:
+            return _rows_reply(call, self._groups(call, found))
+        buckets = self._range.buckets
+        origin = {b"aggregators": [buckets.name] if buckets else []}
+        return _rows_reply(call, [self._row(call, each, origin) for each in found])
+
+    def _groups(self, call: Call, found: list[Found]) -> Iterator[Sequence[Reply]]:
+        groups = defaultdict(list)
+        for each in found:
+            if value := dict(reversed(each.labels)).get(self._label):
+                groups[value].append(each)
+        for value, members in sorted(groups.items()):
+            keys = [each.key for each in members]
+            labels: Labels = ((self._label, value),)
+            if call.resp < 3 or not self._shown.is_all:
+                labels += ((b"__reducer__", self._reducer), (b"__source__", b",".join(keys)))
+            samples = reduced(self._reducer, [each.samples for each in members], self._range)
+            group = Found(b"%b=%b" % labels[0], labels, samples)
+            yield self._row(call, group, {b"reducers": [self._reducer]}, {b"sources": keys})
+
+    def _row(self, call: Call, found: Found, *origin: Reply) -> Sequence[Reply]:
+        labels = self._shown.reply(call, found.labels)
+        return found.key, labels, *(origin if call.resp >= 3 else ()), sample_replies(call, found.samples)
+
+
+on_shards("TS.QUERYINDEX", 2, _QueryIndex)
+on_shards("TS.MGET", 3, _MGet)
+on_shards("TS.MRANGE", 4, _MRange)
+on_shards("TS.MREVRANGE", 4, _MRange)

@@ -1,0 +1,228 @@
+"""The commands that make and change series and their rules."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from pyredis_cluster.config.events import NOTIFY_MODULE
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
+from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.modules.timeseries import TimeSeries, compaction
+from pyredis_cluster.modules.timeseries.commands.arguments import (
+    INVALID_TIME,
+    Words,
+    buckets_of,
+    limits_of,
+    policy_of,
+    sample_of,
+    settings_of,
+    time_of,
+)
+from pyredis_cluster.modules.timeseries.commands.declaring import arity_error, command, error, existing
+from pyredis_cluster.modules.timeseries.series import Rule, Series
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_between
+from pyredis_cluster.protocol.reply import OK, Reply
+
+_CHUNK_SIZE: Final = 4096
+_NOT_A_SERIES: Final = error("the key is not a TSDB key")
+_BLOCKED: Final = error("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
+_BEYOND_RETENTION: Final = error(
+    "When a series has compactions, deleting samples or compaction buckets beyond the series retention period"
+    " is not possible"
+)
+
+
+def _configure(series: Series, settings: dict[str, Any]) -> None:
+    for name, setting in settings.items():
+        setattr(series, name, setting)
+
+
+def _create(call: Call, argv: list[bytes]) -> Series:
+    settings, is_compressed = settings_of(Words(argv))
+    if call.db.write_any(argv[1]) is not None:
+        raise error("key already exists")
+    series = Series(argv[1], settings.get("chunk_size", _CHUNK_SIZE), is_compressed=is_compressed)
+    _configure(series, settings)
+    call.server.modules[TimeSeries].listen(on=True)
+    call.db.add(argv[1], series)
+    return series
+
+
+@command("TS.CREATE", WRITE | DENYOOM, 2)
+def ts_create(call: Call, argv: list[bytes]) -> Reply:
+    """TS.CREATE key [RETENTION ms] [ENCODING COMPRESSED | UNCOMPRESSED] [CHUNK_SIZE bytes]
+    [DUPLICATE_POLICY policy] [IGNORE interval change] [LABELS name value ...]
+    """
+    _create(call, argv)
+    call.db.changed(argv[1], NOTIFY_MODULE, b"ts.create")
+    return OK
+
+
+@command("TS.ALTER", WRITE | DENYOOM, 2)
+def ts_alter(call: Call, argv: list[bytes]) -> Reply:
+    """TS.ALTER key [options of TS.CREATE]
+
+    The encoding stays as it is.
+    """
+    settings, _ = settings_of(Words(argv))
+    _configure(existing(call.db.write_any(argv[1])), settings)
+    call.db.changed(argv[1], NOTIFY_MODULE, b"ts.alter")
+    return OK
+
+
+def _add(call: Call, series: Series, time: int, value: float, policy: bytes | None) -> int | CommandError:
+    """Add a sample, count the change, and return its time. If IGNORE drops it, return the last time."""
+    last, policy = series.last, policy or series.policy or b"block"
+    if (
+        policy == b"last"
+        and last
+        and 0 <= time - last[0] <= series.ignored_interval
+        and abs(value - last[1]) <= series.ignored_change
+        and compaction.rule_into(call.db, series) is None
+    ):
+        return last[0]
+    if last is None or time > last[0]:
+        series.append(time, value)
+        if series.rules:
+            compaction.appended(call.db, series, last, (time, value))
+    elif time < series.retained_from:
+        return error("Timestamp is older than retention")
+    elif not series.insert(time, value, policy):
+        return _BLOCKED
+    elif series.rules:
+        compaction.rewritten(call.db, series, time, time)
+    call.keyspace.dirty += 1
+    return time
+
+
+@command("TS.ADD", WRITE | DENYOOM, 4)
+def ts_add(call: Call, argv: list[bytes]) -> Reply:
+    """TS.ADD key time|* value [ON_DUPLICATE policy] [options of TS.CREATE]
+
+    The time of the sample. As in the real module, a sample that is refused also has its event.
+    """
+    time, value = sample_of(argv[2], argv[3], call.now_ms)
+    series, policy = call.db.write_any(argv[1]), None
+    if series is None:
+        series = _create(call, argv)
+    elif type(series) is not Series:
+        raise _NOT_A_SERIES
+    elif len(argv) > 4:
+        policy = policy_of(Words(argv), b"ON_DUPLICATE")
+    dirty = call.keyspace.dirty
+    reply = _add(call, series, time, value, policy)
+    if argv[2] == b"*" and call.keyspace.propagate is not None and call.keyspace.dirty != dirty:
+        call.propagate(*argv[:2], b"%d" % time, *argv[3:])
+    call.db.notify(argv[1], NOTIFY_MODULE, b"ts.add")
+    return reply
+
+
+@command("TS.MADD", WRITE | DENYOOM, 4, keys=KeyRange(1, last=-1, step=3))
+def ts_madd(call: Call, argv: list[bytes]) -> Reply:
+    """TS.MADD key time|* value [key time|* value ...]
+
+    For each sample its time or an error. Only the samples that were stored are propagated.
+    """
+    if len(argv) % 3 != 1:
+        raise arity_error(argv)
+    replies: list[Reply] = []
+    stored = []
+    for key, time, value in zip(argv[1::3], argv[2::3], argv[3::3], strict=True):
+        try:
+            sample = sample_of(time, value, call.now_ms)
+        except CommandError as refusal:
+            replies.append(refusal)
+            continue
+        series, dirty = call.db.write_any(key), call.keyspace.dirty
+        replies.append(_add(call, series, *sample, None) if type(series) is Series else _NOT_A_SERIES)
+        if call.keyspace.dirty != dirty:
+            stored += [key, b"%d" % sample[0], value]
+    if stored:
+        call.propagate(argv[0], *stored)
+    for key in argv[1::3]:
+        call.db.notify(key, NOTIFY_MODULE, b"ts.add")
+    return replies
+
+
+@command("TS.INCRBY", WRITE | DENYOOM, 3)
+@command("TS.DECRBY", WRITE | DENYOOM, 3)
+def ts_incrby(call: Call, argv: list[bytes]) -> Reply:
+    """TS.INCRBY key amount [TIMESTAMP time|*] [options of TS.CREATE], and TS.DECRBY
+
+    The time of the sample, whose value is that of the last one, changed by the amount.
+    """
+    name, words, found = argv[0].lower(), Words(argv), call.db.write_any(argv[1])
+    last_time, last_value = (None if found is None else existing(found).last) or (0, 0.0)
+    amount = floating(argv[2], error("invalid increase/decrease value"))
+    position = words.find(b"TIMESTAMP", 3)
+    time = time_of(words.at(position + 1, INVALID_TIME), call.now_ms) if position else call.now_ms
+    if time < last_time:
+        raise CommandError("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
+    series = _create(call, argv) if found is None else existing(found)
+    reply = _add(call, series, time, last_value + (amount if name == b"ts.incrby" else -amount), b"last")
+    before, after = (argv[:position], argv[position + 2 :]) if position else (argv[:3], argv[3:])
+    call.propagate(*before, argv[position] if position else b"TIMESTAMP", b"%d" % time, *after)
+    call.db.notify(argv[1], NOTIFY_MODULE, name)
+    return reply
+
+
+@command("TS.DEL", WRITE, 4, 4)
+def ts_del(call: Call, argv: list[bytes]) -> Reply:
+    """TS.DEL key from to
+
+    The number of deleted samples.
+    """
+    start, end = limits_of(argv[2], argv[3])
+    series = existing(call.db.write_any(argv[1]))
+    if any(
+        rule.buckets.around(start)[0] < series.retained_from for rule in compaction.rules_of(call.db, series)
+    ):
+        raise _BEYOND_RETENTION
+    count = series.delete(start, end)
+    if start <= end:
+        compaction.rewritten(call.db, series, start, end)
+    call.db.changed(argv[1], NOTIFY_MODULE, b"ts.del")
+    return count
+
+
+@command("TS.CREATERULE", WRITE | DENYOOM, 6, 7)
+def ts_createrule(call: Call, argv: list[bytes]) -> Reply:
+    """TS.CREATERULE source destination AGGREGATION aggregator duration [alignment]"""
+    db, words = call.db, Words(argv)
+    if not (position := words.find(b"AGGREGATION")):
+        raise arity_error(argv)
+    buckets = buckets_of(words, position)
+    if len(argv) == 7:
+        alignment = integer_between(argv[6], 0, INT64_MAX, error("Couldn't parse alignTimestamp"))
+        buckets = buckets._replace(alignment=alignment)
+    if argv[1] == argv[2]:
+        raise error("the source key and destination key should be different")
+    source = existing(db.write_any(argv[1]))
+    if compaction.rule_into(db, source):
+        raise error("the source key already has a source rule")
+    destination = existing(db.write_any(argv[2]))
+    if compaction.rules_of(db, destination):
+        raise error("the destination key already has a dst rule")
+    if compaction.rule_into(db, destination):
+        raise error("the destination key already has a src rule")
+    source.rules = [*compaction.rules_of(db, source), Rule(argv[2], buckets, None, buckets.aggregator())]
+    source.source, destination.source, destination.rules = None, argv[1], []
+    db.changed(argv[1], NOTIFY_MODULE, b"ts.createrule:src")
+    db.changed(argv[2], NOTIFY_MODULE, b"ts.createrule:dest")
+    return OK
+
+
+@command("TS.DELETERULE", WRITE, 3, 3)
+def ts_deleterule(call: Call, argv: list[bytes]) -> Reply:
+    """TS.DELETERULE source destination"""
+    db = call.db
+    source = existing(db.write_any(argv[1]))
+    if all(rule.destination != argv[2] for rule in compaction.rules_of(db, source)):
+        raise error("compaction rule does not exist")
+    source.rules = [rule for rule in source.rules if rule.destination != argv[2]]
+    existing(db.write_any(argv[2])).source = None
+    db.changed(argv[1], NOTIFY_MODULE, b"ts.deleterule:src")
+    db.changed(argv[2], NOTIFY_MODULE, b"ts.deleterule:dest")
+    return OK
