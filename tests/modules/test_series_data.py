@@ -98,7 +98,8 @@ def test_events():
 
 
 @pytest.mark.slow
-def test_queries_cover_all_shards_through_a_reshard_and_a_failover():
+@pytest.mark.parametrize("version", ["7.4", "8.6"])
+def test_queries_cover_all_shards_through_a_reshard_and_a_failover(version):
     lines = [f"TS.ADD key{number} {number % 3} {number} LABELS room 1" for number in range(9)]
     queries = [
         "TS.QUERYINDEX room=1",
@@ -109,7 +110,7 @@ def test_queries_cover_all_shards_through_a_reshard_and_a_failover():
     with Server(**WITH_SERIES) as server:
         fill(server.port, [*FILLING, *lines])
         expected = ask(server.port, *queries)
-    with Cluster(node_timeout_ms=1000, **WITH_SERIES) as cluster:
+    with Cluster(node_timeout_ms=1000, redis_version=version, modules="timeseries") as cluster:
         for line in (*FILLING, *lines):
             ask(cluster.node_for(line.split()[1]).port, line)
         first = cluster.node_for("a")
@@ -122,6 +123,11 @@ def test_queries_cover_all_shards_through_a_reshard_and_a_failover():
         [replica] = cluster.replicas_for("a")
         cluster.fail_over(replica)
         assert ask(replica.port, *queries) == expected
+
+
+def test_redis_8_names_the_default_policy():
+    with Server(redis_version="8.0") as server:
+        assert "+duplicatePolicy +block" in ask(server.port, "TS.CREATE a", "TS.INFO a")[1]
 
 
 def test_a_dump_has_no_rules(harness):

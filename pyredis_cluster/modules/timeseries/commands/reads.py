@@ -6,7 +6,7 @@ from array import array
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
-from pyredis_cluster.modules.timeseries import compaction
+from pyredis_cluster.modules.timeseries import TimeSeries, compaction
 from pyredis_cluster.modules.timeseries.chunks import Chunk, Sample
 from pyredis_cluster.modules.timeseries.commands.arguments import Words, range_of
 from pyredis_cluster.modules.timeseries.commands.declaring import (
@@ -20,6 +20,7 @@ from pyredis_cluster.modules.timeseries.ranges import Range
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.reply import Reply, Status
+from pyredis_cluster.version import has
 
 
 def last_of(call: Call, series: Series, *, wants_latest: bool) -> list[Sample]:
@@ -66,6 +67,7 @@ def ts_info(call: Call, argv: list[bytes]) -> Reply:
     series = existing(call.db.read_any(argv[1]))
     shown, start = series.for_dump(), series.retained_from
     shown.rules = compaction.rules_of(call.db, series)
+    policy = series.policy or (b"block" if has(call.server.version, TimeSeries.since) else None)
     rules = [
         (rule.destination, rule.buckets.duration, Status(rule.buckets.name.upper()), rule.buckets.alignment)
         for rule in shown.rules
@@ -79,7 +81,7 @@ def ts_info(call: Call, argv: list[bytes]) -> Reply:
         b"chunkCount": len(series.chunks),
         b"chunkSize": series.chunk_size,
         b"chunkType": Status(series.chunks[0].encoding),
-        b"duplicatePolicy": series.policy and Status(series.policy),
+        b"duplicatePolicy": policy and Status(policy),
         b"labels": pairs_reply(call, series.labels),
         b"sourceKey": series.source if compaction.rule_into(call.db, series) else None,
         b"rules": {rule[0]: rule[1:] for rule in rules} if call.resp >= 3 else rules,
