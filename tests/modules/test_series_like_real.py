@@ -24,7 +24,7 @@ def value(random):
     return random.choice([1, random.randint(-9, 9), round(random.gauss(0, 100), random.choice([1, 9]))])
 
 
-def options_of_range(random, end, names=tuple(AGGREGATORS)):
+def options_of_range(random, command, end, names=tuple(AGGREGATORS)):
     start, name = random.randrange(end), random.choice(names)
     words = [*random.choice([("-", "+"), (start, start + random.randrange(80))]), *maybe(random, "COUNT", 3)]
     if name != b"twa":  # The real module can crash when `twa` is filtered.
@@ -32,7 +32,9 @@ def options_of_range(random, end, names=tuple(AGGREGATORS)):
         words += maybe(random, "FILTER_BY_TS", *random.choices(range(end), k=40))
     if random.random() < 0.8:
         words += [*maybe(random, "ALIGN", random.randrange(50)), "AGGREGATION", name, random.randint(1, 30)]
-        words += [*maybe(random, "BUCKETTIMESTAMP", random.choice("-~+")), *maybe(random, "EMPTY")]
+        words += [*maybe(random, "BUCKETTIMESTAMP", random.choice("-~+"))]
+        if "REV" not in command and name != b"twa":  # For these, see the page of differences.
+            words += maybe(random, "EMPTY")
     return words
 
 
@@ -54,7 +56,8 @@ def samples(random):
             ]
         )
         yield "TS.INFO", "key", "DEBUG"
-        yield random.choice(["TS.RANGE", "TS.REVRANGE"]), "key", *options_of_range(random, now)
+        command = random.choice(["TS.RANGE", "TS.REVRANGE"])
+        yield command, "key", *options_of_range(random, command, now)
 
 
 def rules(random):
@@ -82,9 +85,10 @@ def groups(random):
         yield "TS.ADD", random.choice(keys), random.randrange(60), random.randint(-9, 9)
         filters = random.choice(["x=1", "x=(1,2)"]), *maybe(random, random.choice(["y=", "y!=", "y!=1"]))
         reducer = random.choice(["min", "max", "sum", "avg", "count", "range", "std.p", "var.s"])
+        command = random.choice(["TS.MRANGE", "TS.MREVRANGE"])
         yield (
-            random.choice(["TS.MRANGE", "TS.MREVRANGE"]),
-            *options_of_range(random, 60, [b"sum", b"min", b"count", b"last"]),
+            command,
+            *options_of_range(random, command, 60, [b"sum", b"min", b"count", b"last"]),
             *random.choice([[], ["WITHLABELS"], ["SELECTED_LABELS", "y"]]),
             *("FILTER", *filters),
             *random.choice([[], ["GROUPBY", random.choice("xy"), "REDUCE", reducer]]),

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
-import sys
 from dataclasses import astuple, dataclass
 from typing import ClassVar, Final, NamedTuple, Self
 
 from pyredis_cluster.keyspace.types.module_value import Field, Fields
 from pyredis_cluster.modules.timeseries.chunks import Sample
+
+_LARGEST: Final = math.nextafter(math.inf, 0)
 
 
 @dataclass(slots=True)
@@ -47,8 +48,8 @@ class Aggregator:
 
 @dataclass(slots=True)
 class _Range(Aggregator):
-    highest: float = -sys.float_info.max
-    lowest: float = sys.float_info.max
+    highest: float = -_LARGEST
+    lowest: float = _LARGEST
 
     def add(self, time: int, value: float) -> None:
         self.highest, self.lowest = max(self.highest, value), min(self.lowest, value)
