@@ -40,9 +40,14 @@ def payload(body: bytes, version: int) -> bytes:
 
 
 @pytest.fixture
-def harness() -> Iterator[Harness]:
+def harness() -> Harness:
+    return Harness(enable_debug_command="yes")
+
+
+@pytest.fixture
+def traced() -> Iterator[None]:
     tracemalloc.start()
-    yield Harness(enable_debug_command="yes")
+    yield
     tracemalloc.stop()
 
 
@@ -67,6 +72,7 @@ def test_every_form_makes_the_round(harness: Harness, body: tuple[bytes, int]) -
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("traced")
 def test_mutated_payloads(harness: Harness) -> None:
     rng = random.Random(3)
     restored = 0
