@@ -67,7 +67,8 @@ def follow_configuration(server: ServerState) -> None:
             server.notify_flags & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)
         )
         has_fields = server.notify_flags & NOTIFY_SUBKEYS and server.notify_flags & NOTIFY_HASH
-        server.keyspace.field_observer = partial(publish_fields, server) if has_fields else None
+        publish = partial(publish_fields, server.pubsub.publish, server.notify_flags)
+        server.keyspace.field_observer = publish if has_fields else None
         server.observers_changed()
 
     def expire() -> None:

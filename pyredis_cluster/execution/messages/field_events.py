@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from pyredis_cluster.config.events import (
     NOTIFY_SUBKEYEVENT,
@@ -12,15 +11,16 @@ from pyredis_cluster.config.events import (
     NOTIFY_SUBKEYSPACE_ITEM,
 )
 
-if TYPE_CHECKING:
-    from pyredis_cluster.execution.server_state import ServerState
-
 
 def publish_fields(
-    server: ServerState, database: int, key: bytes, event: bytes, fields: Sequence[bytes]
+    publish: Callable[[bytes, bytes], object],
+    flags: int,
+    database: int,
+    key: bytes,
+    event: bytes,
+    fields: Sequence[bytes],
 ) -> None:
-    """Publish an event on each kind of channel that notify-keyspace-events has enabled."""
-    flags, publish = server.notify_flags, server.pubsub.publish
+    """Publish an event on each kind of channel that `flags`, of notify-keyspace-events, enables."""
     listed = b",".join(b"%d:%b" % (len(field), field) for field in fields)
     if flags & NOTIFY_SUBKEYSPACE:
         publish(b"__subkeyspace@%d__:%b" % (database, key), b"%b|%b" % (event, listed))
