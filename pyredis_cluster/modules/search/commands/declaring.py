@@ -9,10 +9,10 @@ paused. It asks again if one of them has yet to learn the definitions, or if key
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import (
@@ -24,12 +24,20 @@ from pyredis_cluster.execution.declarations.command import (
     CommandFlag,
 )
 from pyredis_cluster.execution.modules import ModuleCommands
-from pyredis_cluster.execution.waiting.later_reply import LaterReply
+from pyredis_cluster.execution.waiting.shards import (
+    MOST_ATTEMPTS,
+    UNSETTLED,
+    Rounds,
+    asked_cluster,
+    coordinate,
+    move_count,
+    primaries_of,
+)
 from pyredis_cluster.modules.search import Search, portable
 from pyredis_cluster.modules.search.catalog import Catalog
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
-from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
+from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 commands = ModuleCommands(Search.name, categories=(b"search",))
@@ -41,13 +49,7 @@ UNKNOWN_INDEX: Final = b"Unknown index name"
 CHANGES: Final = WRITE | DENYOOM
 _SHARD, _SHARD_CHANGE = b"_FT.SHARD", b"_FT.SHARDCHANGE"
 _NOTHING, _DEFINITIONS, _LEARN = b"NOTHING", b"DEFINITIONS", b"LEARN"
-_MOVING: Final = (b"migrate", b"restore-asking")
-_MOST_ATTEMPTS: Final = 50
-_UNSETTLED: Final = CommandError(
-    "TRYAGAIN Could not distribute command: slots or keys are changing their node"
-)
 _NO_PERMISSION: Final = CommandError("NOPERM User does not have the required permissions to query the index")
-_UNCOVERED: Final = CommandError("CLUSTERDOWN Could not distribute command: some slots have no node")
 
 
 def catalog_of(call: Call) -> Catalog:
@@ -117,19 +119,11 @@ def on_shards(
 def _run(command: _Command, call: Call, argv: list[bytes]) -> Reply:
     cluster, session = call.server.cluster, call.session
     _check_permission(command, call, argv)
-    if cluster is None or session.obeys or _primaries(call) == [cluster.my_id]:
+    if cluster is None or session.obeys or primaries_of(call) == [cluster.my_id]:
         return command.merge(call, argv, [command.part(call, argv)])
     if session.deny_blocking:
         raise CommandError(b"Cannot perform `%b`: Cannot block" % argv[0])
-    _Coordination(command, call, argv).go_on(None)
-    return NO_REPLY
-
-
-def _primaries(call: Call) -> list[str]:
-    assert call.server.cluster is not None
-    if (primaries := call.server.cluster.primaries()) is None:
-        raise _UNCOVERED
-    return primaries
+    return coordinate(call, argv, _all_rounds(command, call, argv))
 
 
 def _check_permission(command: _Command, call: Call, argv: list[bytes]) -> None:
@@ -152,57 +146,33 @@ class _Answer(NamedTuple):
 
 
 _Answers = dict[str, _Answer]
-_T = TypeVar("_T")
-_Rounds = Generator[tuple[Sequence[str], list[bytes]], list[object], _T]
-"""Yields nodes and a request for them, and gets their replies."""
 
 
-class _Coordination:
-    """One command that waits for the shards."""
-
-    def __init__(self, command: _Command, call: Call, argv: list[bytes]) -> None:
-        self._command, self._call, self._argv = command, call, argv
-        self._later = LaterReply(call, argv, call.server.monotonic_ns())
-        self._rounds = self._all_rounds()
-
-    def go_on(self, replies: Any) -> None:
-        """Take the replies of the last round, and begin the next one or send the reply."""
-        host = self._call.server.host
-        try:
-            try:
-                host.ask_nodes(*self._rounds.send(replies), self.go_on)
-            except StopIteration as end:
-                self._later.finish(end.value)
-            except CommandError as error:
-                self._later.finish(error)
-        except Exception as failure:
-            host.handler_failed(self._later.session, failure)
-
-    def _all_rounds(self) -> _Rounds[Reply]:
-        command, call, argv, catalog = self._command, self._call, self._argv, catalog_of(self._call)
-        for _ in range(_MOST_ATTEMPTS):
-            moves_before = catalog.moves
-            # A change can run only once, so it waits until all shards are ready for it.
-            request = [_SHARD_CHANGE, _NOTHING] if command.changes else [_SHARD, *argv]
-            answers = yield from _ask(_primaries(call), request)
-            catalog.moves = {node: each.moves for node, each in answers.items() if each.moves}
-            if any(each.is_newcomer for each in answers.values()):
-                yield from _teach_newcomers(answers)
-                _check_permission(command, call, argv)  # This node may have been one of them.
-            elif _cover_all_slots(answers) and (command.changes or catalog.moves == moves_before):
-                break
-        else:
-            raise _UNSETTLED
-        if command.changes:
-            answers = yield from _ask_each(list(answers), [_SHARD_CHANGE, *argv])
-        return command.merge(call, argv, [each.part for each in answers.values()])
+def _all_rounds(command: _Command, call: Call, argv: list[bytes]) -> Rounds[Reply]:
+    catalog = catalog_of(call)
+    for _ in range(MOST_ATTEMPTS):
+        moves_before = catalog.moves
+        # A change can run only once, so it waits until all shards are ready for it.
+        request = [_SHARD_CHANGE, _NOTHING] if command.changes else [_SHARD, *argv]
+        answers = yield from _ask(primaries_of(call), request)
+        catalog.moves = {node: each.moves for node, each in answers.items() if each.moves}
+        if any(each.is_newcomer for each in answers.values()):
+            yield from _teach_newcomers(answers)
+            _check_permission(command, call, argv)  # This node may have been one of them.
+        elif _cover_all_slots(answers) and (command.changes or catalog.moves == moves_before):
+            break
+    else:
+        raise UNSETTLED
+    if command.changes:
+        answers = yield from _ask_each(list(answers), [_SHARD_CHANGE, *argv])
+    return command.merge(call, argv, [each.part for each in answers.values()])
 
 
 def _cover_all_slots(answers: _Answers) -> bool:
     return sum(each.slot_count for each in answers.values()) == SLOT_COUNT
 
 
-def _teach_newcomers(answers: _Answers) -> _Rounds[None]:
+def _teach_newcomers(answers: _Answers) -> Rounds[None]:
     newcomers = [node for node, each in answers.items() if each.is_newcomer]
     definitions = []
     if teacher := next((node for node in answers if node not in newcomers), None):
@@ -210,17 +180,17 @@ def _teach_newcomers(answers: _Answers) -> _Rounds[None]:
     yield from _ask(newcomers, [_SHARD_CHANGE, _LEARN, portable.encoded(definitions)])
 
 
-def _ask(nodes: Sequence[str], request: list[bytes]) -> _Rounds[_Answers]:
+def _ask(nodes: Sequence[str], request: list[bytes]) -> Rounds[_Answers]:
     """The answers of those nodes that are still primaries. Raises CommandError."""
     replies = zip(nodes, (yield nodes, request), strict=True)
     return {node: _Answer(*_decoded(reply)) for node, reply in replies if reply is not None}
 
 
-def _ask_each(nodes: Sequence[str], request: list[bytes]) -> _Rounds[_Answers]:
+def _ask_each(nodes: Sequence[str], request: list[bytes]) -> Rounds[_Answers]:
     """The same, but an error if one of the nodes has become a replica."""
     answers = yield from _ask(nodes, request)
     if len(answers) < len(nodes):
-        raise _UNSETTLED
+        raise UNSETTLED
     return answers
 
 
@@ -240,9 +210,7 @@ def _shard(call: Call, argv: list[bytes]) -> Reply:
     The encoded `_Answer`, or null from a replica. A newcomer runs no command. In place of one, NOTHING asks
     only for the rest of the answer, DEFINITIONS for the requests that make the indexes, and LEARN runs these.
     """
-    catalog, cluster = catalog_of(call), call.server.cluster
-    if cluster is None or (cluster.internal_secret and not call.session.is_internal):
-        raise CommandError(b"ERR %b is only for the other nodes of a cluster" % argv[0].upper())
+    catalog, cluster = catalog_of(call), asked_cluster(call, argv[0])
     if cluster.is_replica:
         return None
     part = None
@@ -254,8 +222,7 @@ def _shard(call: Call, argv: list[bytes]) -> Reply:
         catalog.is_newcomer = False
     elif argv[1] != _NOTHING and not catalog.is_newcomer:
         part = _part(call, argv[1:])
-    moves = sum(entry.calls for name in _MOVING if (entry := call.server.table.find_declared([name])))
-    return portable.encoded(_Answer(part, catalog.is_newcomer, cluster.slot_count, moves))
+    return portable.encoded(_Answer(part, catalog.is_newcomer, cluster.slot_count, move_count(call)))
 
 
 for _name, _flags in (_SHARD, NONE), (_SHARD_CHANGE, MAY_REPLICATE):
