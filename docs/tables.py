@@ -207,7 +207,10 @@ def configuration() -> str:
                 ("`include path`", "acts"),
                 ("`rename-command name new-name`", "acts"),
                 ("`user name rule …`", "acts"),
-                ("`loadmodule path`", "acts for the files of the optional modules; others are refused"),
+                (
+                    "`loadmodule path argument …`",
+                    "acts for the files of the optional modules; others are refused",
+                ),
             ),
         ),
         "## sentinel.conf",

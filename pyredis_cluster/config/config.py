@@ -106,6 +106,8 @@ class Config:
         """Pairs of an old and a new name, in order. An empty new name removes the command."""
         self.modules: list[tuple[bytes, ...]] = []
         """The path and the arguments of each `loadmodule` line."""
+        self.module_values: dict[str, object] = {}
+        """The values that these arguments give, by the name that their directive has in Redis 8."""
         self.module_settings: dict[bytes, bytes] = {}
         """The lines that belong to modules, by name."""
         self.sentinel_lines: list[SentinelLine] = []
@@ -122,6 +124,7 @@ class Config:
         )
         made._values = dict(self._values)
         made._told = set(self._told)
+        made.module_values = dict(self.module_values)
         made.version = self.version
         made.is_sentinel = self.is_sentinel
         made.renamed_commands = list(self.renamed_commands)
@@ -249,6 +252,11 @@ class Config:
     def value(self, name: str) -> object:
         """The value of any directive. Its Python type depends on the directive."""
         return self._values[name]
+
+    def of_module(self, directive: Directive) -> Any:
+        """A setting of a module: its directive, or in versions without that, its argument of `loadmodule`."""
+        name = directive.name
+        return self._values[name] if self.has(name) else self.module_values.get(name, directive.default)
 
     @property
     def values(self) -> Mapping[str, object]:

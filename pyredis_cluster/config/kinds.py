@@ -6,6 +6,7 @@ exactly one word, unless the kind's attribute `multi` is true.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -22,6 +23,7 @@ ULLONG_MAX = 2**64 - 1
 
 _MEMORY = re.compile(rb"([0-9]{0,127})(b|kb?|mb?|gb?)?", re.IGNORECASE)
 _UNITS = {b"b": 1, b"k": 1000, b"kb": 1 << 10, b"m": 10**6, b"mb": 1 << 20, b"g": 10**9, b"gb": 1 << 30}
+_DOUBLE = re.compile(rb"[+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]++)(?:[eE][+-]?[0-9]++)?")
 _OCTAL = re.compile(rb"(?:[ \t\n\v\f\r]*([+-]?[0-7]+))?")
 
 
@@ -198,6 +200,26 @@ class Octal(Number):
 
     def describe(self) -> str:
         return f"octal, {self.low:o} to {self.high:o}"
+
+
+class Double(Kind[float]):
+    """A finite number with a fraction, which `allows` accepts. `limits` says in words which these are."""
+
+    def __init__(self, allows: Callable[[float], bool], limits: str) -> None:
+        self._allows = allows
+        self._limits = limits
+
+    def parse(self, words: Sequence[bytes], current: float) -> float:
+        number = float(words[0]) if _DOUBLE.fullmatch(words[0]) else math.nan
+        if not (math.isfinite(number) and self._allows(number)):
+            raise BadValue(f"argument must be a {self.describe()}")
+        return number
+
+    def show(self, value: float) -> bytes:
+        return repr(value).removesuffix(".0").encode()
+
+    def describe(self) -> str:
+        return f"number, {self._limits}"
 
 
 class Text(Kind[str]):

@@ -25,6 +25,7 @@ from pyredis_cluster.config.errors import ConfigFileError as ConfigFileError
 from pyredis_cluster.config.errors import ConfigFileUnreadableError as ConfigFileUnreadableError
 from pyredis_cluster.config.errors import SourceLine as SourceLine
 from pyredis_cluster.config.kinds import BadValue
+from pyredis_cluster.config.module_arguments import take_arguments
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, odd_characters, plain_line
 from pyredis_cluster.config.rewrite import SIGNATURE
 from pyredis_cluster.module_finder import named_modules
@@ -185,6 +186,7 @@ class _Loader:
         self._take(lines)
         config = self._config
         _check_modules(config)
+        take_arguments(config)
         if self._first_unused is None:
             return
         if not config.modules:

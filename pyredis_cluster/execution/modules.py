@@ -12,12 +12,13 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar, cast
 
+from pyredis_cluster.config.module_arguments import read_pairs
 from pyredis_cluster.execution.declarations.command import Category, Command, CommandFlag, Docs, Handler
 from pyredis_cluster.execution.declarations.group import Additions, Group
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
 from pyredis_cluster.execution.declarations.versions import commands_as_of, with_additions
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoaders, ModuleValue
-from pyredis_cluster.module_finder import optional_modules
+from pyredis_cluster.module_finder import file_name, optional_modules
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import Version, has, is_valkey
 
@@ -73,11 +74,22 @@ class Module:
         """Import and return the module's `ModuleCommands` and `InfoAdditions`."""
         return ()
 
+    @staticmethod
+    def read_arguments(words: Sequence[bytes], config: Config) -> dict[str, object]:
+        """The settings in the arguments of `loadmodule`, for `Config.of_module`. Raises BadValue."""
+        return dict(read_pairs(words, {}, config, skips_unknown=True))
+
     @classmethod
     def names_in(cls, of: Version) -> list[bytes]:
         """The lower-case names of the commands that the optional module has in version `of`."""
         entries = [word.partition("@") for word in cls.command_names.lower().split()]
         return [name.encode() for name, _, since in entries if not since or has(of, since)]
+
+    def described(self) -> Reply:
+        """The module as MODULE LIST and HELLO show it."""
+        lines = [line for line in self.config.modules if file_name(line[0]) == self.file]
+        path, *arguments = lines[0] if lines else [self.file.encode()]
+        return {b"name": self.name, b"ver": self.version, b"path": path, b"args": arguments}
 
     def listen(self, *, on: bool) -> None:
         """Change `listens`, so that writes are slowed down only while the module needs them."""
@@ -283,10 +295,7 @@ class Modules:
 
     def described(self) -> Reply:
         """The modules as MODULE LIST and HELLO show them."""
-        modules = self.loaded.values()
-        return [
-            {b"name": each.name, b"ver": each.version, b"path": each.file, b"args": []} for each in modules
-        ]
+        return [each.described() for each in self.loaded.values()]
 
     def auxiliary_data(self, compress: bool) -> list[bytes]:
         """The encoded auxiliary data of all modules that have any."""

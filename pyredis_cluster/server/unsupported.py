@@ -21,19 +21,18 @@ def check_supported(config: Config, log: Log) -> None:
 
     It cannot load other modules than its own, and a sentinel cannot also be a cluster node or a replica.
     """
-    for path, *arguments in config.modules:
-        _check_module(config, log, path, has_arguments=bool(arguments))
+    for path, *_ in config.modules:
+        _check_module(config, log, path)
     if config.is_sentinel and (config.flag("cluster-enabled") or config.replica_of is not None):
         log.warning("A sentinel is neither a cluster node nor a replica: drop cluster-enabled and replicaof")
         raise StartError
 
 
-def _check_module(config: Config, log: Log, path: bytes, *, has_arguments: bool) -> None:
+def _check_module(config: Config, log: Log, path: bytes) -> None:
     name, file = path.decode("utf-8", "replace"), file_name(path)
     if any(module.file == file for module in config.optional_modules):
-        if has_arguments:
-            log.warning(f"WARNING: the arguments of the module {name} are ignored")
-    elif file in _IN_STOCK_FILES and not is_valkey(config.version):
+        return
+    if file in _IN_STOCK_FILES and not is_valkey(config.version):
         log.warning(f"WARNING: the module {name} is not loaded: this server lacks its commands and types")
     else:
         log.warning(f"Module {name} failed to load: this server does not load modules")

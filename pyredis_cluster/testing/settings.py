@@ -19,7 +19,7 @@ DirectiveValue = str | int | bool | Sequence[str]
 True and False stand for `yes` and `no`, and a list for several lines of the same directive.
 """
 
-_OTHER_LINES: Final = frozenset(("rename-command", "user"))
+_OTHER_LINES: Final = frozenset(("loadmodule", "rename-command", "user"))
 """Names of configuration lines that are not directives: CONFIG GET does not know them."""
 
 _ONLY_OF_PROCESSES: Final = {

@@ -20,7 +20,7 @@ OURS = (
     "cluster-announce-to-clients",
 )
 OF_THE_BUILD = ("tls-", "rdma-", "lua-enable-deprecated-api")
-CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-")
+CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-", "ts-", "bf-", "cf-")
 """`load_text` has no directories. Real servers check the others after they have read the file."""
 UNCHECKED_IN_6_2 = ("save", "unixsocketperm")
 

@@ -86,7 +86,9 @@ def test_the_configuration_of_redis_stack_starts(tmp_path):
     (tmp_path / "redis.conf").write_text("\n".join(lines))
     with started(our_program(), "redis.conf", directory=tmp_path) as process, connect(port) as client:
         assert client.call("FT.CREATE", "index", "ON", "JSON", "SCHEMA", "$.a", "TAG") == b"+OK\r\n"
-        assert "the arguments of the module /opt/redis-stack/lib/redisearch.so are ignored" in process.text()
+        assert b"LIMIT exceeds maximum of 10000" in client.call(
+            "FT.SEARCH", "index", "*", "LIMIT", "0", "10001"
+        )
         assert "redisgears.so is not loaded" in process.text()
     release_port(port)
 

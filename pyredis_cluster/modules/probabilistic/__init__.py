@@ -5,14 +5,17 @@ The facts come from the documentation and from the replies and dumps of the bina
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar
 
+from pyredis_cluster.config.module_arguments import read_pairs
 from pyredis_cluster.execution.modules import Module
+from pyredis_cluster.modules.probabilistic.settings import ARGUMENTS, DIRECTIVES
 from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.config.directive import Declarations
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.module_value import Fields, ModuleValue
 
@@ -25,6 +28,7 @@ class Probabilistic(Module):
     since = "8.0.0"
     file = "redisbloom.so"
     version = 20802
+    directives: ClassVar[Declarations] = DIRECTIVES
     command_names = """
         BF.RESERVE BF.ADD BF.MADD BF.INSERT BF.EXISTS BF.MEXISTS BF.CARD BF.INFO BF.DEBUG BF.SCANDUMP
         BF.LOADCHUNK
@@ -41,6 +45,10 @@ class Probabilistic(Module):
         super().__init__(config, keyspace)
         if has(config.version, self.since):  # From then on, the module has the version of the server.
             self.version = 10_000 * config.version[0] + 100 * config.version[1]
+
+    @staticmethod
+    def read_arguments(words: Sequence[bytes], config: Config) -> dict[str, object]:
+        return dict(read_pairs(words, ARGUMENTS, config))
 
     @staticmethod
     def declarations() -> Iterable[object]:

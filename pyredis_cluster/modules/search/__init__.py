@@ -6,12 +6,12 @@ describes the parts.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, ClassVar
 
 from pyredis_cluster.execution.modules import Auxiliary, Module
-from pyredis_cluster.modules.search.settings import DIRECTIVES, REDIS_8
+from pyredis_cluster.modules.search.settings import DIRECTIVES, REDIS_8, read_arguments
 from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
@@ -55,6 +55,10 @@ class Search(Module):
 
         self._is_used = True
         return Catalog(self)
+
+    @staticmethod
+    def read_arguments(words: Sequence[bytes], config: Config) -> dict[str, object]:
+        return dict(read_arguments(words))
 
     @staticmethod
     def declarations() -> Iterable[object]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -11,8 +11,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.modules.search.requests.aggregating import Aggregation
     from pyredis_cluster.protocol.reply import Reply
     from pyredis_cluster.system import Random
-
-MOST_OF_AN_INDEX: Final = 128
 
 
 @dataclass(slots=True)
@@ -35,8 +33,8 @@ class Cursors:
 
     def open(self, index: bytes, aggregation: Aggregation, now_ms: int, random: Random) -> int:
         """Open a cursor and return its id. Raises CommandError."""
-        if self.count(now_ms, index) >= MOST_OF_AN_INDEX:
-            raise CommandError(f"INDEX_CURSOR_LIMIT of {MOST_OF_AN_INDEX} has been reached for an index")
+        if self.count(now_ms, index) >= (most := aggregation.request.settings[b"INDEX_CURSOR_LIMIT"]):
+            raise CommandError(f"INDEX_CURSOR_LIMIT of {most} has been reached for an index")
         while (number := 1 + random.randrange(2**31 - 1)) in self._cursors:
             pass
         self._cursors[number] = _Cursor(index, aggregation, now_ms)

@@ -2,10 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.config.directive import Declarations, Directive, choice, number
-from pyredis_cluster.config.kinds import INT_MAX, BadValue
+from pyredis_cluster.config.directive import (
+    Declarations,
+    Directive,
+    choice,
+    number,
+    optional,
+    special,
+    text,
+    yes_no,
+)
+from pyredis_cluster.config.kinds import INT_MAX, LLONG_MAX, BadValue, Choice, Text, YesNo
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.version import has
 
@@ -16,12 +27,42 @@ REDIS_8: Final = "8.0.0"
 HIGHEST_DIALECT: Final = 4
 
 
-def _number(name: str, default: int, summary: str, low: int = 0, high: int = INT_MAX) -> Directive:
+class _Words(Text):
+    """Several words, kept as one text."""
+
+    multi = True
+
+    def parse(self, words: Sequence[bytes], current: str) -> str:
+        return super().parse([b" ".join(words)], current)
+
+
+def _scorer(name: str) -> None:
+    from pyredis_cluster.modules.search.query.scoring import scorer_named
+
+    try:
+        scorer_named(name.encode("ascii", "replace"), True)
+    except CommandError:
+        raise BadValue("argument must be the name of a scorer") from None
+
+
+def _number(name: str, default: int, summary: str, low: int = 0, high: int = LLONG_MAX) -> Directive:
     return number(f"search-{name}", default, summary, low, high, since=REDIS_8)
 
 
-def _stored(name: str, default: int, summary: str) -> Directive:
-    return number(f"search-{name}", default, summary, since=REDIS_8, acts=False)
+def _kept(directive: Directive, since: str = REDIS_8) -> Directive:
+    return replace(directive, name=f"search-{directive.name}", since=since, acts=False)
+
+
+def _stored(name: str, default: int, summary: str, low: int = 0, high: int = LLONG_MAX) -> Directive:
+    return _kept(number(name, default, summary, low, high))
+
+
+def _switch(name: str, default: bool, summary: str) -> Directive:
+    return _kept(yes_no(name, default, summary))
+
+
+def _fixed(directive: Directive) -> Directive:
+    return replace(directive, immutable=True)
 
 
 OPTIONS: Final = {
@@ -30,31 +71,135 @@ OPTIONS: Final = {
     ),
     b"MINPREFIX": _number("min-prefix", 2, "Fewest characters of a prefix in a query.", 1),
     b"MINSTEMLEN": _number("min-stem-len", 4, "Fewest characters of a word that is stemmed.", 2),
-    b"MAXPREFIXEXPANSIONS": _number("max-prefix-expansions", 200, "Most terms that a pattern stands for.", 1),
-    b"MAXSEARCHRESULTS": _number("max-search-results", 1_000_000, "Highest LIMIT of FT.SEARCH."),
-    b"MAXAGGREGATERESULTS": _number("max-aggregate-results", INT_MAX, "Highest LIMIT of FT.AGGREGATE."),
+    b"MAXPREFIXEXPANSIONS": replace(
+        _number("max-prefix-expansions", 200, "Most terms that a pattern stands for.", 1),
+        alias="search-max-expansions",
+        alias_since=REDIS_8,
+    ),
+    b"MAXSEARCHRESULTS": _number("max-search-results", 1_000_000, "Most results of FT.SEARCH."),
+    b"MAXAGGREGATERESULTS": _number("max-aggregate-results", INT_MAX, "Most rows of FT.AGGREGATE."),
     b"CURSOR_MAX_IDLE": _number("cursor-max-idle", 300_000, "Milliseconds that an unused cursor lasts.", 1),
-    b"MULTI_TEXT_SLOP": _number("multi-text-slop", 100, "Distance between the texts of a JSON array."),
+    b"CURSOR_READ_SIZE": _number("cursor-read-size", 1000, "Rows in a reply of a cursor without COUNT.", 1),
+    b"INDEX_CURSOR_LIMIT": _number("index-cursor-limit", 128, "Most cursors of an index."),
+    b"MIN_PHONETIC_TERM_LEN": _number("min-phonetic-term-len", 3, "Shortest word indexed by sound.", 1),
+    b"DEFAULT_SCORER": text(
+        "search-default-scorer", "BM25STD", "Scorer of queries that name none.", check=_scorer, since="8.4.0"
+    ),
+    b"MULTI_TEXT_SLOP": _fixed(
+        _number("multi-text-slop", 100, "Distance between the texts of a JSON array.", 0, 2**32 - 1)
+    ),
     b"TIMEOUT": _stored("timeout", 500, "Time limit of a query in milliseconds; here none is cut short."),
-    b"ON_TIMEOUT": choice(
-        "search-on-timeout",
-        "return",
-        ("return", "fail"),
-        "What a late query does.",
-        since=REDIS_8,
+    b"ON_TIMEOUT": _kept(choice("on-timeout", "return", ("return", "fail"), "What a late query does.")),
+    b"WORKERS": _stored("workers", 0, "Threads for queries.", 0, 8192),
+    b"MIN_OPERATION_WORKERS": _stored("min-operation-workers", 4, "Threads while data is loaded.", 0, 8192),
+    b"WORKERS_PRIORITY_BIAS_THRESHOLD": _fixed(
+        _stored("workers-priority-bias-threshold", 1, "Threads that prefer urgent tasks.")
+    ),
+    b"SEARCH_THREADS": _fixed(_stored("threads", 20, "Threads for queries over shards.", 1)),
+    b"INDEX_THREADS": _fixed(_stored("index-threads", 8, "Threads for indexing.", 1)),
+    b"CONCURRENT_WRITE_MODE": _switch("concurrent-write-mode", False, "Split texts in threads."),
+    b"CONN_PER_SHARD": _stored("conn-per-shard", 0, "Connections to each shard."),
+    b"CURSOR_REPLY_THRESHOLD": _stored("cursor-reply-threshold", 1, "When to read on from the shards.", 1),
+    b"TOPOLOGY_VALIDATION_TIMEOUT": _stored(
+        "topology-validation-timeout", 30_000, "Milliseconds to wait for connections to all shards."
+    ),
+    b"BG_INDEX_SLEEP_GAP": _fixed(_stored("bg-index-sleep-gap", 100, "Steps of indexing between pauses.", 1)),
+    b"NOGC": _fixed(_switch("no-gc", False, "Turn the garbage collector off.")),
+    b"GCSCANSIZE": _stored("gc-scan-size", 100, "Documents for each run of the garbage collector.", 1),
+    b"FORK_GC_RUN_INTERVAL": _stored("fork-gc-run-interval", 30, "Seconds between such runs.", 1),
+    b"FORK_GC_RETRY_INTERVAL": _stored("fork-gc-retry-interval", 5, "Seconds after a failed run.", 1),
+    b"FORK_GC_CLEAN_THRESHOLD": _stored("fork-gc-clean-threshold", 100, "Deletions that cause such a run."),
+    b"FORKGC_SLEEP_BEFORE_EXIT": _stored("fork-gc-sleep-before-exit", 0, "Seconds of rest after a run."),
+    b"_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": _switch(
+        "fork-gc-clean-numeric-empty-nodes", True, "A run also cleans the trees of numbers."
+    ),
+    b"MAXDOCTABLESIZE": _fixed(_stored("max-doctablesize", 1_000_000, "Buckets of a table of documents.", 1)),
+    b"NO_MEM_POOLS": _fixed(_switch("no-mem-pools", False, "Allocate memory without pools.")),
+    b"PARTIAL_INDEXED_DOCS": _fixed(_switch("partial-indexed-docs", False, "Skip writes to other fields.")),
+    b"RAW_DOCID_ENCODING": _fixed(_switch("raw-docid-encoding", False, "Do not compress document numbers.")),
+    b"UNION_ITERATOR_HEAP": _stored("union-iterator-heap", 20, "Choices from which a union uses a heap.", 1),
+    b"TIERED_HNSW_BUFFER_LIMIT": _fixed(_stored("tiered-hnsw-buffer-limit", 1024, "Most waiting vectors.")),
+    b"VSS_MAX_RESIZE": _stored("vss-max-resize", 0, "Most bytes by which an index of vectors grows at once."),
+    b"EXTLOAD": _fixed(_kept(optional("ext-load", "A library with extensions; here it is not loaded."))),
+    b"FRISOINI": _fixed(_kept(optional("friso-ini", "A dictionary for Chinese, which is refused here."))),
+    b"UPGRADE_INDEX": _fixed(
+        _kept(special("upgrade-index", _Words(vanishes=True), "", "The definition for an index of Search 1."))
+    ),
+    b"SEARCH_IO_THREADS": number(
+        "search-io-threads",
+        1,
+        "Threads that talk to the shards.",
+        1,
+        256,
+        since="8.4.0",
+        immutable=True,
         acts=False,
     ),
-    b"WORKERS": _stored("workers", 0, "Threads for queries."),
-    b"GCSCANSIZE": _stored("gc-scan-size", 100, "Documents for each run of the garbage collector."),
-    b"FORK_GC_RUN_INTERVAL": _stored("fork-gc-run-interval", 30, "Seconds between such runs."),
-    b"FORK_GC_CLEAN_THRESHOLD": _stored("fork-gc-clean-threshold", 100, "Deletions that cause such a run."),
+    b"ON_OOM": _kept(
+        choice("on-oom", "return", ("ignore", "return", "fail"), "A query out of memory."), "8.4.0"
+    ),
+    b"ENABLE_UNSTABLE_FEATURES": _switch("enable-unstable-features", False, "Allow features on trial."),
+    b"_NUMERIC_COMPRESS": _switch("_numeric-compress", False, "Store numbers in single precision."),
+    b"_NUMERIC_RANGES_PARENTS": _stored("_numeric-ranges-parents", 0, "Levels that keep their ranges.", 0, 2),
+    b"_FREE_RESOURCE_ON_THREAD": _switch("_free-resource-on-thread", True, "Free indexes in a thread."),
+    b"_PRINT_PROFILE_CLOCK": _switch("_print-profile-clock", True, "Show times in FT.PROFILE."),
+    b"_PRIORITIZE_INTERSECT_UNION_CHILDREN": _switch(
+        "_prioritize-intersect-union-children", False, "Try large unions last."
+    ),
+    b"GC_POLICY": _fixed(_kept(choice("gc-policy", "fork", ("fork", "default"), "The garbage collector."))),
 }
-"""The declaration of each option, by its name in FT.CONFIG."""
-ALIASES: Final = {b"MAXEXPANSIONS": b"MAXPREFIXEXPANSIONS"}
-DIRECTIVES: Final[Declarations] = list(OPTIONS.values())
+"""The declaration of each option, by its name in FT.CONFIG and in the arguments of `loadmodule`."""
+ALIASES: Final = {
+    b"MAXEXPANSIONS": b"MAXPREFIXEXPANSIONS",
+    b"FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": b"_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES",
+}
+DIRECTIVES: Final[Declarations] = [each for option, each in OPTIONS.items() if option != b"GC_POLICY"]
 
 _UNLIMITED: Final = (b"MAXSEARCHRESULTS", b"MAXAGGREGATERESULTS")
 """The options for which -1 means no limit."""
+_WITHOUT_VALUE: Final = b"NOGC NO_MEM_POOLS CONCURRENT_WRITE_MODE FORK_GC_CLEAN_NUMERIC_EMPTY_NODES".split()
+_OUTDATED: Final = (b"MT_MODE", b"WORKER_THREADS", b"PRIVILEGED_THREADS_NUM", b"OSS_GLOBAL_PASSWORD")
+"""Arguments for threads and for the connections between shards, which are passed over."""
+
+
+def read_arguments(words: Sequence[bytes]) -> Iterator[tuple[str, object]]:
+    """The name and the value of each setting in the arguments of `loadmodule`. Raises BadValue."""
+    rest = list(words)
+    while rest:
+        name = rest.pop(0).upper()
+        try:
+            if name in _OUTDATED and rest:
+                del rest[0]
+                continue
+            if (option := ALIASES.get(name, name)) not in OPTIONS:
+                raise CommandError("No such configuration option")
+            yield OPTIONS[option].name, _take_value(name, rest)
+        except CommandError as error:
+            raise BadValue((b"%b: %b" % (name, error.message)).decode("utf-8", "replace")) from None
+
+
+def _take_value(name: bytes, rest: list[bytes]) -> object:
+    """Remove the value of an option from the start of `rest`, and return it. Raises CommandError."""
+    if name in _WITHOUT_VALUE:
+        return True
+    if not rest:
+        raise CommandError("Expected an argument, but none provided")
+    option, words = ALIASES.get(name, name), [rest.pop(0)]
+    kind, word = OPTIONS[option].kind, words[0].lower()
+    while kind.multi and rest and rest[0].upper() not in OPTIONS:
+        words.append(rest.pop(0))
+    if option in _UNLIMITED and word == b"-1":
+        return INT_MAX
+    if isinstance(kind, YesNo):
+        if option == b"PARTIAL_INDEXED_DOCS" and word.isdigit():
+            return bool(word.strip(b"0"))
+        if word not in (b"true", b"false"):
+            raise CommandError("Could not convert argument to expected type")
+        return word == b"true"
+    try:
+        return kind.parse(words, None)
+    except BadValue:
+        raise CommandError(_refusal(option, word)) from None
 
 
 class Settings:
@@ -63,19 +208,14 @@ class Settings:
     def __init__(self, config: Config) -> None:
         self._config = config
         self._changed: dict[bytes, object] = {}
-        """The values that FT.CONFIG has set, in versions without the directives."""
+        """The values that FT.CONFIG has set, of the options that are no directives in this version."""
         self.version = config.version
         self.is_redis_8 = has(config.version, REDIS_8)
         self.scores_only_words = has(config.version, "8.4.0")
         """Whether BM25STD leaves out tags, and TFIDF vectors."""
 
     def _value(self, option: bytes) -> object:
-        directive = OPTIONS[option]
-        return (
-            self._config.value(directive.name)
-            if self.is_redis_8
-            else self._changed.get(option, directive.default)
-        )
+        return self._changed[option] if option in self._changed else self._config.of_module(OPTIONS[option])
 
     def __getitem__(self, option: bytes) -> int:
         """The value of an option that is a number."""
@@ -83,36 +223,48 @@ class Settings:
         assert isinstance(value, int)
         return value
 
-    def shown(self, option: bytes) -> bytes:
-        """The value of an option as text."""
-        value = self._value(option)
-        return b"unlimited" if option in _UNLIMITED and value == INT_MAX else OPTIONS[option].kind.show(value)
+    @property
+    def default_scorer(self) -> bytes | None:
+        """The name of the scorer for queries that name none, in versions where that is a setting."""
+        return self.shown(b"DEFAULT_SCORER") if self._config.has("search-default-scorer") else None
 
-    def set(self, option: bytes, text: bytes) -> None:
-        """Change an option. Raises CommandError."""
+    def shown(self, option: bytes) -> bytes | None:
+        """The value of an option as text; None if it is not set."""
+        return _shown(option, self._value(option)) or None
+
+    def set(self, name: bytes, words: list[bytes]) -> None:
+        """Change an option to the value at the start of `words`, and remove that. Raises CommandError."""
+        option = ALIASES.get(name, name)
         directive = OPTIONS[option]
-        try:
-            value = INT_MAX if option in _UNLIMITED and text == b"-1" else directive.kind.parse([text], None)
-        except BadValue:
-            raise CommandError(_refusal(option, text)) from None
-        if self.is_redis_8:
+        if directive.immutable:
+            raise CommandError("Not modifiable at runtime")
+        value = _take_value(name, words)
+        if self._config.has(directive.name):
             self._config.put(directive.name, value)
         else:
             self._changed[option] = value
 
     def clearing_requests(self) -> list[list[bytes]]:
-        """The requests that give the options their defaults again, unless they are directives."""
-        changed = [
-            (name, OPTIONS[name]) for name, value in self._changed.items() if value != OPTIONS[name].default
+        """The requests that give the options their values of the start again, unless they are directives."""
+        at_start = {option: self._config.of_module(OPTIONS[option]) for option in self._changed}
+        return [
+            [b"FT.CONFIG", b"SET", option, _shown(option, value).replace(b"unlimited", b"-1")]
+            for option, value in at_start.items()
+            if value != self._changed[option] and option not in _WITHOUT_VALUE
         ]
-        return [[b"FT.CONFIG", b"SET", name, each.kind.show(each.default)] for name, each in changed]
 
 
-def _refusal(option: bytes, text: bytes) -> str:
-    if option == b"ON_TIMEOUT":
-        return "Invalid ON_TIMEOUT value"
-    if not text.removeprefix(b"-").isdigit():
+def _shown(option: bytes, value: object) -> bytes:
+    if isinstance(value, bool):
+        return b"true" if value else b"false"
+    return b"unlimited" if option in _UNLIMITED and value == INT_MAX else OPTIONS[option].kind.show(value)
+
+
+def _refusal(option: bytes, word: bytes) -> str:
+    if isinstance(OPTIONS[option].kind, Choice | Text):
+        return f"Invalid {option.decode()} value"
+    if not word.removeprefix(b"-").isdigit():
         return "Could not convert argument to expected type"
-    if option == b"DEFAULT_DIALECT" and text.isdigit() and text.strip(b"0"):
+    if option == b"DEFAULT_DIALECT" and word.isdigit() and word.strip(b"0"):
         return f"Default dialect version cannot be higher than {HIGHEST_DIALECT}"
     return "Value is outside acceptable bounds"

@@ -5,15 +5,18 @@ The facts come from the documentation and from the replies and dumps of the bina
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
+from pyredis_cluster.config.module_arguments import read_pairs
 from pyredis_cluster.execution.modules import Module
+from pyredis_cluster.modules.timeseries.settings import ARGUMENTS, DIRECTIVES
 from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.config.directive import Declarations
     from pyredis_cluster.keyspace.database import Database
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.module_value import Fields, ModuleValue
@@ -27,6 +30,7 @@ class TimeSeries(Module):
     since = "8.0.0"
     file = "redistimeseries.so"
     version = 11202
+    directives: ClassVar[Declarations] = DIRECTIVES
     command_names = """
         TS.CREATE TS.ALTER TS.ADD TS.MADD TS.INCRBY TS.DECRBY TS.DEL TS.CREATERULE TS.DELETERULE
         TS.GET TS.RANGE TS.REVRANGE TS.INFO TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYINDEX _TS.SHARD
@@ -43,6 +47,11 @@ class TimeSeries(Module):
         from pyredis_cluster.modules.timeseries.catalog import Catalog
 
         return Catalog()
+
+    @staticmethod
+    def read_arguments(words: Sequence[bytes], config: Config) -> dict[str, object]:
+        pairs = list(read_pairs(words, ARGUMENTS, config, skips_unknown=True))
+        return dict(reversed(pairs))  # Of two values, the real module takes the first.
 
     @staticmethod
     def declarations() -> Iterable[object]:

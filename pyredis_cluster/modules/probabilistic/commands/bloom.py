@@ -23,6 +23,7 @@ from pyredis_cluster.modules.probabilistic.commands.filters import (
     members,
     next_word,
 )
+from pyredis_cluster.modules.probabilistic.settings import BF_ERROR_RATE, BF_EXPANSION, BF_SIZE
 from pyredis_cluster.modules.probabilistic.types import chunks
 from pyredis_cluster.modules.probabilistic.types.bloom import Bloom
 from pyredis_cluster.modules.probabilistic.types.sketch import FullError, TooLargeError
@@ -37,12 +38,18 @@ _BAD_DATA = CommandError("ERR received bad data")
 
 @dataclass(slots=True)
 class _Options:
-    """The options of a new filter, with their defaults."""
+    """The options of a new filter."""
 
-    capacity: int = 100
-    error_rate: float = 0.01
-    expansion: int = 2
-    is_scaling: bool = True
+    capacity: int
+    error_rate: float
+    expansion: int
+    is_scaling: bool
+
+    @classmethod
+    def default(cls, call: Call) -> _Options:
+        setting = call.server.config.of_module
+        expansion = setting(BF_EXPANSION)
+        return cls(setting(BF_SIZE), setting(BF_ERROR_RATE), expansion or 1, expansion > 0)
 
     def filter(self) -> Bloom:
         try:
@@ -54,7 +61,8 @@ class _Options:
 @command("BF.RESERVE", WRITE | DENYOOM, 4, 7)
 def bf_reserve(call: Call, argv: list[bytes]) -> Reply:
     """BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]"""
-    options = _Options(is_scaling=not position_of(b"NONSCALING", argv, 4))
+    options, is_fixed = _Options.default(call), position_of(b"NONSCALING", argv, 4)
+    options.is_scaling &= not is_fixed
     options.error_rate = floating(argv[2], CommandError("ERR bad error rate"))
     if not 0 < options.error_rate < 1:
         raise CommandError("ERR (0 < error rate range < 1) ")
@@ -64,8 +72,9 @@ def bf_reserve(call: Call, argv: list[bytes]) -> Reply:
     if position := position_of(b"EXPANSION", argv, 4):
         if position + 1 == len(argv):
             raise CommandError("ERR no expansion")
-        if not options.is_scaling:
+        if is_fixed:
             raise CommandError("Nonscaling filters cannot expand")
+        options.is_scaling = True
         options.expansion = integer(argv[position + 1], CommandError("ERR bad expansion"))
         if options.expansion < 1:
             raise CommandError("ERR expansion should be greater or equal to 1")
@@ -108,7 +117,7 @@ def bf_add(call: Call, argv: list[bytes]) -> Reply:
     """
     _, key, item = argv
     bloom = call.db.write(key, Bloom)
-    reply = _added(_new(call, key, _Options()) if bloom is None else bloom, item)
+    reply = _added(_new(call, key, _Options.default(call)) if bloom is None else bloom, item)
     changed(call, key)
     return reply
 
@@ -117,7 +126,7 @@ def bf_add(call: Call, argv: list[bytes]) -> Reply:
 def bf_madd(call: Call, argv: list[bytes]) -> Reply:
     """BF.MADD key item [item ...]"""
     key = argv[1]
-    return _add_all(call, key, call.db.write(key, Bloom) or _new(call, key, _Options()), argv[2:])
+    return _add_all(call, key, call.db.write(key, Bloom) or _new(call, key, _Options.default(call)), argv[2:])
 
 
 @command("BF.INSERT", WRITE | DENYOOM, 4)
@@ -126,7 +135,8 @@ def bf_insert(call: Call, argv: list[bytes]) -> Reply:
 
     The real module reads only as many letters of a keyword as tell it from the others.
     """
-    key, words, options, may_create = argv[1], argv[2:], _Options(), True
+    key, words, options, may_create = argv[1], argv[2:], _Options.default(call), True
+    is_fixed = False
     while not (keyword := next_word(words, argv).upper()).startswith(b"I"):
         if keyword.startswith(b"C"):
             options.capacity = integer(next_word(words, argv), BAD_CAPACITY)
@@ -134,10 +144,11 @@ def bf_insert(call: Call, argv: list[bytes]) -> Reply:
             options.error_rate = floating(next_word(words, argv), CommandError("Bad error rate"))
         elif keyword.startswith(b"E"):
             options.expansion = integer(next_word(words, argv), CommandError("Bad expansion"))
+            options.is_scaling = not is_fixed
         elif keyword.startswith(b"NOC"):
             may_create = False
         elif keyword.startswith(b"N"):
-            options.is_scaling = False
+            options.is_scaling, is_fixed = False, True
         else:
             raise UNKNOWN_ARGUMENT
     if not 0 < options.error_rate < 1 or options.capacity < 1 or options.expansion < 1:

@@ -25,6 +25,13 @@ from pyredis_cluster.modules.probabilistic.commands.filters import (
     members,
     next_word,
 )
+from pyredis_cluster.modules.probabilistic.settings import (
+    CF_BUCKET_SIZE,
+    CF_EXPANSION,
+    CF_ITERATIONS,
+    CF_SIZE,
+    CF_TABLES,
+)
 from pyredis_cluster.modules.probabilistic.types import chunks
 from pyredis_cluster.modules.probabilistic.types.cuckoo import (
     MAX_BUCKET_SIZE,
@@ -37,21 +44,13 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer, integer_between
 from pyredis_cluster.protocol.reply import FALSE, OK, TRUE, Reply
 
-_CAPACITY: Final = 1024
-_BUCKET_SIZE: Final = 2
-_ITERATIONS: Final = 20
-_EXPANSION: Final = 1
-_MAX_TABLES: Final = 32
-"""A filter with so many tables refuses further commands that add. One command may go beyond the number."""
 _NO_ROOM: Final = -1
 
 _TOO_SMALL = CommandError("Capacity must be at least (BucketSize * 2)")
 _BAD_POSITION = CommandError("Invalid position")
 
 
-def _empty(
-    capacity: int, bucket_size: int = _BUCKET_SIZE, iterations: int = _ITERATIONS, expansion: int = _EXPANSION
-) -> Cuckoo:
+def _empty(capacity: int, bucket_size: int, iterations: int, expansion: int) -> Cuckoo:
     try:
         return Cuckoo.empty(capacity, bucket_size, iterations, expansion)
     except TooLargeError:
@@ -74,10 +73,10 @@ def cf_reserve(call: Call, argv: list[bytes]) -> Reply:
     """CF.RESERVE key capacity [BUCKETSIZE size] [MAXITERATIONS iterations] [EXPANSION expansion]"""
     if len(argv) % 2 == 0:
         raise arity_error(argv)
-    capacity = integer(argv[2], BAD_CAPACITY)
-    iterations = _option(argv, "MAXITERATIONS", _ITERATIONS, 1, MAX_ITERATIONS)
-    bucket_size = _option(argv, "BUCKETSIZE", _BUCKET_SIZE, 1, MAX_BUCKET_SIZE)
-    expansion = _option(argv, "EXPANSION", _EXPANSION, 0, MAX_EXPANSION)
+    capacity, setting = integer(argv[2], BAD_CAPACITY), call.server.config.of_module
+    iterations = _option(argv, "MAXITERATIONS", setting(CF_ITERATIONS), 1, MAX_ITERATIONS)
+    bucket_size = _option(argv, "BUCKETSIZE", setting(CF_BUCKET_SIZE), 1, MAX_BUCKET_SIZE)
+    expansion = _option(argv, "EXPANSION", setting(CF_EXPANSION), 0, MAX_EXPANSION)
     if capacity < 2 * bucket_size:
         raise _TOO_SMALL
     if call.db.write(argv[1], Cuckoo) is not None:
@@ -88,12 +87,14 @@ def cf_reserve(call: Call, argv: list[bytes]) -> Reply:
 def _add_all(call: Call, argv: list[bytes], items: list[bytes], capacity: int | None) -> list[int]:
     """For each item 1, `_NO_ROOM`, or 0 if an NX command has found it. A missing key needs a `capacity`."""
     key, only_new = argv[1], argv[0].upper().endswith(b"NX")
-    cuckoo = call.db.write(key, Cuckoo)
+    cuckoo, setting = call.db.write(key, Cuckoo), call.server.config.of_module
     if cuckoo is None:
         if capacity is None:
             raise NOT_FOUND
-        call.db.add(key, cuckoo := _empty(capacity))
-    if len(cuckoo.tables) >= _MAX_TABLES:
+        size = setting(CF_BUCKET_SIZE)
+        cuckoo = _empty(max(capacity, 2 * size), size, setting(CF_ITERATIONS), setting(CF_EXPANSION))
+        call.db.add(key, cuckoo)
+    if len(cuckoo.tables) >= setting(CF_TABLES):  # One command may go beyond that number.
         raise CommandError("Maximum expansions reached")
     results = [0 if only_new and item in cuckoo else _added(cuckoo, item) for item in items]
     changed(call, key)
@@ -115,7 +116,7 @@ def cf_add(call: Call, argv: list[bytes]) -> Reply:
 
     Whether the item was added.
     """
-    [result] = _add_all(call, argv, argv[2:], _CAPACITY)
+    [result] = _add_all(call, argv, argv[2:], call.server.config.of_module(CF_SIZE))
     if result == _NO_ROOM:
         raise CommandError("Filter is full")
     return TRUE if result else FALSE
@@ -128,11 +129,12 @@ def cf_insert(call: Call, argv: list[bytes]) -> Reply:
 
     The numbers of `_add_all`; for CF.INSERT in RESP3, booleans. Only the first letter of a keyword counts.
     """
-    words, capacity, may_create = argv[2:], _CAPACITY, True
+    setting = call.server.config.of_module
+    words, capacity, may_create = argv[2:], setting(CF_SIZE), True
     while (letter := next_word(words, argv)[:1].upper()) != b"I":
         if letter == b"C":
             capacity = integer(next_word(words, argv), BAD_CAPACITY)
-            if capacity < 2 * _BUCKET_SIZE:
+            if capacity < 2 * setting(CF_BUCKET_SIZE):
                 raise _TOO_SMALL
         elif letter == b"N":
             may_create = False

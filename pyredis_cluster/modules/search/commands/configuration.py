@@ -7,7 +7,7 @@ from pyredis_cluster.execution.declarations.command import READONLY
 from pyredis_cluster.modules.search.commands.declaring import catalog_of, commands
 from pyredis_cluster.modules.search.requests.replies import named, status
 from pyredis_cluster.modules.search.settings import ALIASES, OPTIONS
-from pyredis_cluster.protocol.errors import CommandError, wrong_arity
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 
@@ -28,10 +28,8 @@ def config(call: Call, argv: list[bytes]) -> Reply:
     if action == b"SET":
         if wanted not in options:
             raise CommandError("Invalid option")
-        if len(argv) != 4:
-            raise wrong_arity("FT.CONFIG")
-        settings.set(options[wanted], argv[3])
-        return OK
+        settings.set(wanted, rest := argv[3:])
+        return Status(b"EXCESSARGS") if rest else OK
     if action not in (b"GET", b"HELP"):
         return Status(b"No such configuration action")
     facts = {

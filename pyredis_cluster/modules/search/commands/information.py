@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.modules.search.commands.declaring import catalog_of, index_of, on_shards
-from pyredis_cluster.modules.search.cursors import MOST_OF_AN_INDEX
 from pyredis_cluster.modules.search.index.contents import HashContent
 from pyredis_cluster.modules.search.index.tables import Tags
 from pyredis_cluster.modules.search.index.vectors import Vectors
@@ -76,7 +75,7 @@ def _merge_info(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
                 {
                     "global_idle": cursors,
                     "global_total": cursors,
-                    "index_capacity": MOST_OF_AN_INDEX,
+                    "index_capacity": catalog.settings[b"INDEX_CURSOR_LIMIT"],
                     "index_total": catalog.cursors.count(call.now_ms, definition.name),
                 }
             ),

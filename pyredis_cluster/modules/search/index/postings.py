@@ -34,7 +34,7 @@ class Postings:
         settings, stop_words = self._settings, self._definition.stop_words
         weight = min(max(field.weight, 0), _HIGHEST_WEIGHT)
         frequency, stem_frequency = max(int(weight), 1), max(int(weight * _WEIGHT_OF_STEMS), 1)
-        fewest = settings[b"MINSTEMLEN"]
+        fewest, fewest_of_sound = settings[b"MINSTEMLEN"], settings[b"MIN_PHONETIC_TERM_LEN"]
         for number, text in enumerate(texts):
             self._position += max(settings[b"MULTI_TEXT_SLOP"] - 1, 0) if number else 0
             words = [word for word, _, _ in located_words(text, all_letters=settings.is_redis_8)]
@@ -50,7 +50,7 @@ class Postings:
                         self._note(STEM + stem, stem_frequency, bit)
                 for group in self._definition.synonyms.get(word, ()):
                     self._note(SYNONYM + group, frequency, bit)
-                if b"PHONETIC" in field.flags and (sound := sound_of(word)):
+                if b"PHONETIC" in field.flags and len(word) >= fewest_of_sound and (sound := sound_of(word)):
                     self._note(sound, frequency, bit)
 
     def _note(self, term: bytes, frequency: int, bit: int) -> None:

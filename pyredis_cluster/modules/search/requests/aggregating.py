@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Random
 
 SCORE: Final = b"__score"
-_ROWS_OF_A_READ: Final = 1000
 
 
 class AggregateRequest:
@@ -48,9 +47,11 @@ class AggregateRequest:
                 raise CommandError(b"%b is not supported on FT.AGGREGATE" % option)
             else:
                 self.query.take_option(rest)
+        if self.read_count is None and settings.shown(b"MAXAGGREGATERESULTS") != b"unlimited":
+            self.plan.keep_at_most(settings[b"MAXAGGREGATERESULTS"])
 
     def _take_cursor(self, rest: Arguments) -> None:
-        self.read_count = _ROWS_OF_A_READ
+        self.read_count = self.settings[b"CURSOR_READ_SIZE"]
         while option := rest.keyword((b"COUNT", b"MAXIDLE")):
             if option == b"COUNT":
                 self.read_count = rest.integer(option, 1)

@@ -128,7 +128,7 @@ class Found:
         self.index = index
         self.root = root or query.tree(index)
         self._payload = query.payload
-        self._scorer = scorer_named(query.scorer, index.settings.is_redis_8)
+        self._scorer = scorer_named(query.scorer or index.settings.default_scorer, index.settings.is_redis_8)
         index.dialects.add(query.dialect)
         matching = Matching(index, query.slop, b"INORDER" in query.flags)
         self.match = matching.match(self.root)

@@ -8,7 +8,7 @@ from typing import Final
 from pyredis_cluster.modules.search.arguments import Arguments, bad
 from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS, parse_expression
 from pyredis_cluster.modules.search.pipeline.reducers import parse_reducer
-from pyredis_cluster.modules.search.pipeline.steps import Apply, Arrange, Filter, Group, Step
+from pyredis_cluster.modules.search.pipeline.steps import DEFAULT_LIMIT, Apply, Arrange, Filter, Group, Step
 from pyredis_cluster.modules.search.pipeline.values import Row
 from pyredis_cluster.modules.search.query.scoring import terms_that_found
 from pyredis_cluster.modules.search.requests.loading import Loader, Wanted, wanted_in
@@ -54,6 +54,14 @@ class Plan:
             case b"LIMIT":
                 step = self.arrangement()
                 step.offset, step.limit = take_limit(rest, self._settings, b"MAXAGGREGATERESULTS")
+
+    def keep_at_most(self, most: int) -> None:
+        """Apply MAXAGGREGATERESULTS: it cuts each sorting short, and is the last LIMIT if there is none."""
+        if not (last := self.arrangement()).keys and last.limit is None:
+            last.limit = most
+        for step in self.steps:
+            if isinstance(step, Arrange) and step.keys:
+                step.limit = min(DEFAULT_LIMIT if step.limit is None else step.limit, most - step.offset)
 
     def arrangement(self) -> Arrange:
         """The step that SORTBY and LIMIT share. There is one between two GROUPBY, where first needed."""

@@ -63,6 +63,7 @@ class SearchRequest:
                 self._take(option, rest, settings)
             else:
                 self.query.take_option(rest)
+        self._count = min(self._count, settings[b"MAXSEARCHRESULTS"] - self._offset)
         if b"EXPLAINSCORE" in self._flags and b"WITHSCORES" not in self._flags:
             raise CommandError("EXPLAINSCORE must be accompanied with WITHSCORES")
 

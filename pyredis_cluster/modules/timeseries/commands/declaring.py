@@ -15,6 +15,7 @@ from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.modules.timeseries import TimeSeries
 from pyredis_cluster.modules.timeseries.chunks import Sample
 from pyredis_cluster.modules.timeseries.series import Series
+from pyredis_cluster.modules.timeseries.settings import DUPLICATE_POLICY
 from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import Reply, Status
 
@@ -57,6 +58,12 @@ def existing(value: Value | None) -> Series:
     if type(value) is not Series:
         raise CommandError(b"ERR " + WRONG_TYPE.message)
     return value
+
+
+def default_policy(call: Call) -> bytes:
+    """The duplicate policy of the module."""
+    policy: str = call.server.config.of_module(DUPLICATE_POLICY)
+    return policy.encode()
 
 
 def sample_replies(call: Call, samples: Iterable[Sample]) -> list[Reply]:

@@ -11,6 +11,7 @@ from pyredis_cluster.modules.timeseries.chunks import Chunk, Sample
 from pyredis_cluster.modules.timeseries.commands.arguments import Words, range_of
 from pyredis_cluster.modules.timeseries.commands.declaring import (
     command,
+    default_policy,
     error,
     existing,
     pairs_reply,
@@ -67,7 +68,7 @@ def ts_info(call: Call, argv: list[bytes]) -> Reply:
     series = existing(call.db.read_any(argv[1]))
     shown, start = series.for_dump(), series.retained_from
     shown.rules = compaction.rules_of(call.db, series)
-    policy = series.policy or (b"block" if has(call.server.version, TimeSeries.since) else None)
+    policy = series.policy or (default_policy(call) if has(call.server.version, TimeSeries.since) else None)
     rules = [
         (rule.destination, rule.buckets.duration, Status(rule.buckets.name.upper()), rule.buckets.alignment)
         for rule in shown.rules

@@ -9,6 +9,8 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.modules.timeseries import TimeSeries, compaction
+from pyredis_cluster.modules.timeseries import settings as defaults
+from pyredis_cluster.modules.timeseries.aggregators import Buckets
 from pyredis_cluster.modules.timeseries.commands.arguments import (
     INVALID_TIME,
     Words,
@@ -19,13 +21,18 @@ from pyredis_cluster.modules.timeseries.commands.arguments import (
     settings_of,
     time_of,
 )
-from pyredis_cluster.modules.timeseries.commands.declaring import arity_error, command, error, existing
+from pyredis_cluster.modules.timeseries.commands.declaring import (
+    arity_error,
+    command,
+    default_policy,
+    error,
+    existing,
+)
 from pyredis_cluster.modules.timeseries.series import Rule, Series
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_between
 from pyredis_cluster.protocol.reply import OK, Reply
 
-_CHUNK_SIZE: Final = 4096
 _NOT_A_SERIES: Final = error("the key is not a TSDB key")
 _BLOCKED: Final = error("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
 _BEYOND_RETENTION: Final = error(
@@ -39,14 +46,42 @@ def _configure(series: Series, settings: dict[str, Any]) -> None:
         setattr(series, name, setting)
 
 
+def _new(call: Call, key: bytes, settings: dict[str, Any], *, is_compressed: bool) -> Series:
+    """Add a series. Before Redis 8, one without a duplicate policy keeps following that of the module."""
+    config = call.server.config
+    chunk_size = settings.get("chunk_size", config.of_module(defaults.CHUNK_SIZE))
+    series = Series(key, chunk_size, is_compressed=is_compressed)
+    if config.has(defaults.DUPLICATE_POLICY.name):
+        series.policy = default_policy(call)
+    _configure(series, settings)
+    call.server.modules[TimeSeries].listen(on=True)
+    call.db.add(key, series)
+    return series
+
+
 def _create(call: Call, argv: list[bytes]) -> Series:
     settings, is_compressed = settings_of(Words(argv))
     if call.db.write_any(argv[1]) is not None:
         raise error("key already exists")
-    series = Series(argv[1], settings.get("chunk_size", _CHUNK_SIZE), is_compressed=is_compressed)
-    _configure(series, settings)
-    call.server.modules[TimeSeries].listen(on=True)
-    call.db.add(argv[1], series)
+    setting = call.server.config.of_module
+    settings.setdefault("retention", setting(defaults.RETENTION))
+    settings.setdefault("ignored_interval", setting(defaults.IGNORED_INTERVAL))
+    settings.setdefault("ignored_change", setting(defaults.IGNORED_CHANGE))
+    return _new(call, argv[1], settings, is_compressed=is_compressed)
+
+
+def _create_with_rules(call: Call, argv: list[bytes]) -> Series:
+    """Add a series with the rules of the compaction policy, except those whose destination exists."""
+    series, setting = _create(call, argv), call.server.config.of_module
+    for name, duration, retention, alignment in defaults.default_rules(setting(defaults.COMPACTION_POLICY)):
+        key = b"%b_%b_%d" % (argv[1], name.upper(), duration) + (b"_%d" % alignment if alignment else b"")
+        if call.db.write_any(key) is None:
+            labels = (*series.labels, (b"aggregation", name.upper()), (b"time_bucket", b"%d" % duration))
+            settings = {"retention": retention, "labels": labels, "source": argv[1]}
+            _new(call, key, settings, is_compressed=setting(defaults.ENCODING) == "compressed")
+            buckets = Buckets(name, duration, alignment)
+            series.rules.append(Rule(key, buckets, None, buckets.aggregator()))
+            call.db.changed(key, 0, b"")
     return series
 
 
@@ -74,7 +109,7 @@ def ts_alter(call: Call, argv: list[bytes]) -> Reply:
 
 def _add(call: Call, series: Series, time: int, value: float, policy: bytes | None) -> int | CommandError:
     """Add a sample, count the change, and return its time. If IGNORE drops it, return the last time."""
-    last, policy = series.last, policy or series.policy or b"block"
+    last, policy = series.last, policy or series.policy or default_policy(call)
     if (
         policy == b"last"
         and last
@@ -106,7 +141,7 @@ def ts_add(call: Call, argv: list[bytes]) -> Reply:
     time, value = sample_of(argv[2], argv[3], call.now_ms)
     series, policy = call.db.write_any(argv[1]), None
     if series is None:
-        series = _create(call, argv)
+        series = _create_with_rules(call, argv)
     elif type(series) is not Series:
         raise _NOT_A_SERIES
     elif len(argv) > 4:
@@ -160,7 +195,7 @@ def ts_incrby(call: Call, argv: list[bytes]) -> Reply:
     time = time_of(words.at(position + 1, INVALID_TIME), call.now_ms) if position else call.now_ms
     if time < last_time:
         raise CommandError("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
-    series = _create(call, argv) if found is None else existing(found)
+    series = _create_with_rules(call, argv) if found is None else existing(found)
     reply = _add(call, series, time, last_value + (amount if name == b"ts.incrby" else -amount), b"last")
     before, after = (argv[:position], argv[position + 2 :]) if position else (argv[:3], argv[3:])
     call.propagate(*before, argv[position] if position else b"TIMESTAMP", b"%d" % time, *after)
