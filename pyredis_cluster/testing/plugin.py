@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pyredis_cluster.testing.ini import FIXTURES, add_ini_options, options_of
+from pyredis_cluster.testing.ini import FIXTURES, add_ini_options, assignments_of, options_of
 
 if TYPE_CHECKING:
     # At run time, the server modules are imported only when a test uses one of the fixtures, because most
@@ -59,7 +59,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None
 
 def _start_application_servers(config: pytest.Config) -> None:
     """Start servers for each ini option such as `redis_server_env`. Raises pytest.UsageError."""
-    wanted = [fixture for fixture in FIXTURES if config.getini(f"{fixture}_env")]
+    wanted = [fixture for fixture in FIXTURES if assignments_of(config, fixture)]
     if not wanted or config.pluginmanager.has_plugin(_APPLICATION):
         return
     import pyredis_cluster
@@ -74,7 +74,7 @@ def _start_application_servers(config: pytest.Config) -> None:
     for fixture, kind in zip(FIXTURES, kinds, strict=True):
         try:
             if fixture in wanted:
-                templates = parse_templates(config.getini(f"{fixture}_env"))
+                templates = parse_templates(assignments_of(config, fixture))
                 application.start(kind, _checked(kind, options_of(config, fixture, {})), templates)
         except (ValueError, TypeError, StartError) as error:
             raise pytest.UsageError(f"{fixture}_env: {error}") from None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,7 +23,9 @@ class CheckHooks:
 
     def __init__(self, config: pytest.Config) -> None:
         try:
-            self._checker = Checker(AllowList(config.getini(ALLOW)))
+            # The pattern of a key may begin with `#`, so a comment needs a space after that.
+            lines = [re.split(r"(?:^|\s)[#;](?:\s|$)", line)[0] for line in config.getini(ALLOW)]
+            self._checker = Checker(AllowList(filter(None, lines)))
         except ValueError as error:
             raise pytest.UsageError(f"{ALLOW}: {error}") from None
         path = config.getoption("redis_cluster_check_json")

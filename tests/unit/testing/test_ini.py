@@ -1,0 +1,58 @@
+"""How the values in pytest.ini are read. `tests/guest/test_ini_options.py` runs whole projects."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pyredis_cluster.testing.ini import assignments_of, options_of
+
+HASH = "#" + "a" * 64
+
+
+def ini(**values):
+    return SimpleNamespace(getini=lambda name: values.get(name, "" if name.endswith("version") else []))
+
+
+@pytest.mark.parametrize(
+    ("line", "value"),
+    [
+        *[(f"tls = {word}", False) for word in ("no", "off", "FALSE", "0", "'No'", "false ; later")],
+        *[(f"tls = {word}", True) for word in ("yes", "On", "True #now")],
+        ("replicas = 3  # it's enough", 3),
+        ("ports = 7000, 7001", (7000, 7001)),
+        ("master_name = 1", "1"),
+        ("master_name = main#1 # the first", "main#1"),
+        ("modules = 'json,search' # both", "json,search"),
+        ("config = {'requirepass': 'a # b'} # c", {"requirepass": "a # b"}),
+    ],
+)
+def test_options(line, value):
+    options = options_of(ini(redis_sentinel_options=["# first", line]), "redis_sentinel", {})
+    assert options == {line.split()[0]: value}
+
+
+def test_versions_and_directives():
+    lines = ["maxmemory 1mb # small", "requirepass #1 ; odd", 'masterauth "a # b"', f"user a on {HASH} # her"]
+    assert options_of(ini(redis_version='"8.6" # ours', redis_config=lines), "redis_server", {}) == {
+        "redis_version": "8.6",
+        "config": {"maxmemory": "1mb", "requirepass": "#1", "masterauth": "a # b", "user": f"a on {HASH}"},
+    }
+
+
+def test_variables():
+    lines = ['A="{url}/1"', "B = '{url} #' # second", "C  # third", '"D={url}"', "E={url};{url}#e"]
+    found = assignments_of(ini(redis_server_env=lines), "redis_server")
+    assert found == ["A={url}/1", "B ={url} #", "C", "D={url}", "E={url};{url}#e"]
+
+
+@pytest.mark.parametrize(
+    ("values", "cause"),
+    [
+        ({"redis_server_options": ["tls = never"]}, "tls must be yes or no"),
+        ({"redis_server_options": ["port = any"]}, "port: 'any' is not a number"),
+        ({"redis_config": ["requirepass = secret"]}, "without `=`"),
+    ],
+)
+def test_a_value_that_cannot_be_read_is_named(values, cause):
+    with pytest.raises(ValueError, match=cause):
+        options_of(ini(**values), "redis_server", {})
