@@ -7,7 +7,6 @@ import socket
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
 from pyredis_cluster.admin.address import BUS_PORT_OFFSET, Address, address_of
 from pyredis_cluster.admin.errors import UsageError
@@ -16,6 +15,7 @@ from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.up.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.home import Home
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.cli.urls import split_url
 
 _PORT_OF_URLS = 6379
 _CONNECT_S = 1.0
@@ -38,20 +38,17 @@ def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Creden
 
 def _of_url(url: str, given: Credentials) -> tuple[Address, Credentials]:
     try:
-        parts = urlsplit(url)
-        port = parts.port or _PORT_OF_URLS
+        parts = split_url(url)
     except ValueError:
         parts = None
-    if parts is None or parts.scheme not in ("redis", "rediss") or not parts.hostname:
+    if parts is None or not parts.host:
         raise UsageError("A URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://… for TLS.")
-    user, password = [
-        unquote(word or "", errors="surrogateescape") for word in (parts.username, parts.password)
-    ]
+    (user, password, *_), port = (*parts.login, "", ""), parts.port or _PORT_OF_URLS
     if given.password is None and (user or password):
         given = replace(given, user=given.user or user or None, password=password)
-    if given.tls is None and parts.scheme == "rediss":
+    if given.tls is None and parts.is_tls:
         given = replace(given, tls=TlsOptions())
-    return Address(parts.hostname, port, port + BUS_PORT_OFFSET), given
+    return Address(parts.host, port, port + BUS_PORT_OFFSET), given
 
 
 def _of_detached(told: dict[str, Any], given: Credentials) -> tuple[Address, Credentials]:

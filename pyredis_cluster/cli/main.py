@@ -6,18 +6,48 @@ Modules are imported only when they are needed, so that a server starts within a
 
 from __future__ import annotations
 
+import contextlib
+import errno
+import functools
 import gc
 import io
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import ParamSpec
 
 from pyredis_cluster.cli.exit_codes import INTERRUPTED
 
 SUBCOMMANDS = frozenset({"up", "down", "run", "status", "cluster", "cli"})
 """The subcommands. A configuration file with such a name has to be given as `./up`."""
+_WRITE_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE)
+_P = ParamSpec("_P")
 
 
+def _reports_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
+    """End a program with one line and the exit code 1 if its output cannot be written."""
+
+    @functools.wraps(run)
+    def guarded(*arguments: _P.args, **options: _P.kwargs) -> int:
+        try:
+            code = run(*arguments, **options)
+            sys.stdout.flush()
+        except OSError as error:
+            if error.errno not in _WRITE_ERRORS:
+                raise
+            if error.errno != errno.EPIPE:  # A reader such as `head` has got all that it wanted.
+                with contextlib.suppress(OSError):
+                    print(f"Write error: {error}", file=sys.stderr, flush=True)
+            with open(os.devnull, "wb") as null:  # Python would try again to write the rest when it exits.
+                for number in (1, 2):
+                    os.dup2(null.fileno(), number)
+            return 1
+        return code
+
+    return guarded
+
+
+@_reports_write_errors
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the program with `arguments`, or with those of `sys.argv`. Returns the exit code."""
     _open_standard_streams()
@@ -60,6 +90,7 @@ def _open_standard_streams() -> None:
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
+@_reports_write_errors
 def sentinel_main() -> int:
     """Run `pyredis-sentinel`, which is the same as `pyredis-cluster --sentinel`. Returns the exit code."""
     _open_standard_streams()
@@ -68,6 +99,7 @@ def sentinel_main() -> int:
     return run_redis_server(sys.argv[1:], "pyredis-sentinel")
 
 
+@_reports_write_errors
 def client_main(arguments: Sequence[str] | None = None, program: str = "pyredis-cli") -> int:
     """Run `pyredis-cli`, which is the same as `pyredis-cluster cli`. Returns the exit code."""
     _open_standard_streams()

@@ -15,17 +15,10 @@ _IN_SINGLE = re.compile(rb"[^\\']+")
 _HEX = re.compile(rb"\\x([0-9a-fA-F]{2})")
 
 _UNESCAPED = {ord("n"): b"\n", ord("r"): b"\r", ord("t"): b"\t", ord("b"): b"\b", ord("a"): b"\a"}
-_QUOTED = {
-    byte: (b"%c" % byte if 0x20 <= byte < 0x7F else b"\\x%02x" % byte) for byte in range(256)
-} | {
-    ord("\\"): b"\\\\",
-    ord('"'): b'\\"',
-    ord("\n"): b"\\n",
-    ord("\r"): b"\\r",
-    ord("\t"): b"\\t",
-    ord("\a"): b"\\a",
-    ord("\b"): b"\\b",
-}  # fmt: skip
+_ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t", "\a": "\\a", "\b": "\\b"}
+_QUOTED = [
+    _ESCAPES.get(chr(byte), chr(byte) if 0x20 <= byte < 0x7F else f"\\x{byte:02x}") for byte in range(256)
+]
 _PLAIN = re.compile(rb"[ !#-\[\]-~]*").fullmatch
 
 
@@ -127,5 +120,4 @@ def quote_word(data: bytes) -> bytes:
     """`data` in double quotes, with everything escaped except printable ASCII."""
     if _PLAIN(data):
         return b'"%b"' % data
-    quoted = _QUOTED
-    return b'"%b"' % b"".join([quoted[byte] for byte in data])
+    return b'"%b"' % data.decode("latin-1").translate(_QUOTED).encode()

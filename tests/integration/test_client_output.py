@@ -85,6 +85,15 @@ def test_replies_and_errors(clients, port, run, options, protocol):
         ("--user nobody --pass wrong --no-auth-warning ping", b""),
         ("-u redis://nobody:p%40ss@127.0.0.1:PORT ping", b""),
         ("-u redis://127.0.0.1:PORT/3", b"set only here\nkeys *\n"),
+        ("--user nobody --pass EMPTY ping", b""),
+        ("-a EMPTY ping", b""),
+        ("-u redis://nobody:@127.0.0.1:PORT ping", b""),
+        ("-u redis://nobody:a/b#c@127.0.0.1:PORT ping", b""),
+        ("-n 99 -u redis://127.0.0.1:PORT/0 ping", b""),
+        ("-u redis://127.0.0.1:PORT/0 -n 99 ping", b""),
+        ("--csv --raw --verbose echo a", b""),
+        ("--raw --json --no-raw echo a", b""),
+        ("-2 -3 ping", b""),
         ("-n 4", b"set lone 1\r\n\n   \nquit\nping\n"),
         ("--eval SCRIPT k1 k2 , a , b", b""),
         ("--eval SCRIPT", b""),
@@ -107,8 +116,9 @@ def test_options(clients, port, words, stdin, tmp_path):
     [closed] = free_ports(1)
     words = words.replace("PORT", str(port)).replace("CLOSED", str(closed)).replace("SCRIPT", str(script))
     first = [] if words.startswith(("-p ", "-u ")) else ["-p", str(port)]
+    given = [word.replace("EMPTY", "") for word in words.split()]
     stdin = stdin.replace(b"PORT", b"%d" % port)
-    theirs, ours = (in_a_pipe([*client, *first, *words.split()], stdin) for client in clients)
+    theirs, ours = (in_a_pipe([*client, *first, *given], stdin) for client in clients)
     release_port(closed)
     assert ours == theirs
 

@@ -5,24 +5,30 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import socket
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, cast
-from urllib.parse import unquote, urlsplit
 
 import click
-from click.core import ParameterSource
 
 from pyredis_cluster.cli.client import modes
-from pyredis_cluster.cli.client.connection import HIGHEST_PORT, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.connection import (
+    CONNECT_LIMIT_S,
+    HIGHEST_PORT,
+    Dialing,
+    Endpoint,
+    NoConnectionError,
+)
 from pyredis_cluster.cli.client.lines import Interpreter
-from pyredis_cluster.cli.client.output import Format, Output, complain
+from pyredis_cluster.cli.client.ordering import InOrder
+from pyredis_cluster.cli.client.output import Output, complain
 from pyredis_cluster.cli.client.session import RefusedError, Session, Settings
 from pyredis_cluster.cli.cluster_runner import (
+    PASSWORD_VARIABLE,
     ask_password,
     askpass_option,
-    password_option,
     tls_options,
     user_option,
 )
@@ -70,35 +76,14 @@ def _command_for(words: list[str], program: str) -> tuple[click.Command, list[st
     from pyredis_cluster.cli.cluster_subcommands import cluster
 
     # Pass on the login and the options of TLS. As in redis-cli, the others have no effect here.
-    shared = {each.name for each in cluster.commands["check"].params}
+    name, rest = words[at + 1 : at + 2], words[at + 2 :]
+    command = cluster.commands.get("".join(name))
+    shared = {each.name for each in command.params} if command else set()
     options: list[str] = []
     for each in client.params:
-        if each.name in shared and (value := before.params.get(each.name or "")):
-            options += [each.opts[0]] if value is True else [each.opts[0], value]
-    name, rest = words[at + 1 : at + 2], words[at + 2 :]
-    return cluster, [*name, *(options if name not in ([], ["help"]) else []), *rest]
-
-
-def _take_url(context: click.Context, _: click.Parameter, text: str | None) -> None:
-    """Make the parts of a URL the defaults of the other options."""
-    if text is None:
-        return
-    try:
-        url = urlsplit(text)
-        if url.scheme not in ("redis", "rediss"):
-            raise ValueError("it must begin with redis:// or rediss://")
-        parts = {
-            "host": url.hostname,
-            "port": url.port,
-            "database": url.path[1:],
-            "tls": url.scheme != "redis",
-        }
-    except ValueError as error:
-        raise click.BadParameter(str(error)) from None
-    # A single word before the `@` is the password.
-    user, password = (None, url.username) if url.password is None else (url.username, url.password)
-    parts |= {"user": user and unquote(user), "password": password and unquote(password)}
-    context.default_map = {name: value for name, value in parts.items() if value}
+        if each.name in shared and (value := before.params.get(each.name or "")) not in (None, False):
+            options += [each.opts[0]] if value is True else [each.opts[0], str(value)]
+    return cluster, [*name, *options, *rest]
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +102,7 @@ class _Task:
     pipe_timeout: float
 
 
-@click.command(context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
+@click.command(cls=InOrder, context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
 @click.option("-h", "host", default=_HOST, show_default=True, metavar="HOST", help="The server's host.")
 @click.option(
     "-p",
@@ -130,13 +115,24 @@ class _Task:
 @click.option("-s", "path", metavar="PATH", help="A Unix socket instead of host and port.")
 @click.option(
     "-u",
+    "urls",
     metavar="URL",
-    is_eager=True,
-    expose_value=False,
-    callback=_take_url,
+    multiple=True,
     help="redis://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS.",
 )
-@password_option
+@click.option(
+    "-t",
+    "connect_limit_s",
+    type=click.FloatRange(0, 1e6),
+    default=CONNECT_LIMIT_S,
+    metavar="SECONDS",
+    help=f"The time limit for connecting; {CONNECT_LIMIT_S:g} by default, and 0 for none.",
+)
+@click.option("-4", "prefers_ipv4", is_flag=True, help="Try the host's IPv4 addresses first.")
+@click.option("-6", "prefers_ipv6", is_flag=True, help="Try its IPv6 addresses first.")
+@click.option(
+    "-a", "--pass", "password", metavar="PASSWORD", help=f"The password. {PASSWORD_VARIABLE} is safer."
+)
 @user_option
 @askpass_option
 @click.option("--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn about a password in -a or -u.")
@@ -182,11 +178,11 @@ class _Task:
     metavar="SECONDS",
     help="With --pipe, the time limit for a reply; 30 by default, and 0 for none.",
 )
+@click.option("--verbose", is_flag=True, help="Say more in `--cluster rebalance`; nothing else changes.")
 @tls_options
 @click.version_option(__version__, "--version", "-v", message="pyredis-cli %(version)s")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[COMMAND [ARGUMENT ...]]")
-@click.pass_context
-def client(context: click.Context, /, *, tls: TlsOptions | None, **options: Any) -> int:
+def client(*, tls: TlsOptions | None, **options: Any) -> int:
     """Send a command to a Redis server, as redis-cli does.
 
     Without a command, it shows a prompt or runs the lines of standard input. `--cluster help` lists the
@@ -195,13 +191,24 @@ def client(context: click.Context, /, *, tls: TlsOptions | None, **options: Any)
     task = _Task(**{name: options[name] for name in _Task.__slots__})
     if task.words and (task.scans or task.pipes):
         raise click.UsageError("--scan and --pipe take no command.")
+    for first, second, names in (
+        ("resp2", "resp3", "-2 and -3"),
+        ("prefers_ipv4", "prefers_ipv6", "-4 and -6"),
+    ):
+        if options[first] and options[second]:
+            complain(f"Options {names} are mutually exclusive.")
+            return 1
+    family = (
+        socket.AF_INET if options["prefers_ipv4"] else socket.AF_INET6 if options["prefers_ipv6"] else None
+    )
     settings = Settings(
         user=options["user"],
-        password=ask_password() if options["askpass"] else _password(context),
+        password=ask_password() if options["askpass"] else _password(options),
         tls=tls,
         uses_resp3=(options["resp3"] or options["as_json"]) and not options["resp2"],
         follows_redirections=options["follows_redirections"],
         interval_s=options["interval_s"],
+        dialing=Dialing(options["connect_limit_s"] or None, family),
     )
     endpoint = Endpoint(options["host"], options["port"], options["path"])
     with contextlib.closing(Session(endpoint, options["database"], settings, _output(options))) as session:
@@ -212,22 +219,18 @@ def client(context: click.Context, /, *, tls: TlsOptions | None, **options: Any)
             return 1
 
 
-def _password(context: click.Context) -> str | None:
-    """The password of -a, or else that of -u, or else that of the environment."""
-    password: str | None = context.params["password"]
-    in_url = (context.default_map or {}).get("password")
-    is_given = context.get_parameter_source("password") is ParameterSource.COMMANDLINE
-    if (is_given or in_url) and not context.params["is_quiet"]:
+def _password(options: dict[str, Any]) -> str | None:
+    """The password of -a or -u, or else that of the environment."""
+    password: str | None = options["password"]
+    if password is not None and not options["is_quiet"]:
         complain(_WARNING)
-    return password if is_given else in_url or password
+    return os.environ.get(PASSWORD_VARIABLE) if password is None else password
 
 
 def _output(options: dict[str, Any]) -> Output:
     is_terminal = sys.stdout.isatty()
-    by_option: dict[str, Format] = {"as_json": "json", "csv": "csv", "no_raw": "formatted", "raw": "raw"}
-    chosen = [name for option, name in by_option.items() if options[option]]
     return Output(
-        chosen[0] if chosen else "formatted" if is_terminal else "raw",
+        options["format"] or ("formatted" if is_terminal else "raw"),
         os.fsencode(options["delimiter"]),
         os.fsencode(options["end"]),
         shows_pushes=is_terminal if options["show_pushes"] is None else options["show_pushes"],

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import socket
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
 HIGHEST_PORT: Final = 65535
-_CONNECT_LIMIT_S: Final = 10.0
+CONNECT_LIMIT_S: Final = 10.0
 _POLL_S: Final = 0.1
 """The longest single wait for a socket. On Windows, Ctrl-C does not interrupt such a wait."""
 _CHUNK_BYTES: Final = 64 << 10
@@ -34,13 +35,21 @@ class Endpoint:
     path: str | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class Dialing:
+    """How a TCP connection is made: the time limit for each address, and the family that is tried first."""
+
+    limit_s: float | None = CONNECT_LIMIT_S
+    family: socket.AddressFamily | None = None
+
+
 class Connection:
     """A connection that is opened when the object is created. Every method may raise NoConnectionError."""
 
-    def __init__(self, endpoint: Endpoint, tls: TlsOptions | None) -> None:
+    def __init__(self, endpoint: Endpoint, tls: TlsOptions | None, dialing: Dialing | None = None) -> None:
         self._received = bytearray()
         try:
-            self._socket = _connected(endpoint)
+            self._socket = _connected(endpoint, dialing or Dialing())
         except (OSError, ValueError) as error:
             name = endpoint.path or f"{endpoint.host}:{endpoint.port}"
             raise NoConnectionError(f"Could not connect to Redis at {name}: {reason_of(error)}") from None
@@ -109,9 +118,22 @@ class Connection:
         return True
 
 
-def _connected(endpoint: Endpoint) -> socket.socket:
+def _dialed(endpoint: Endpoint, dialing: Dialing) -> socket.socket:
+    found = socket.getaddrinfo(endpoint.host, endpoint.port, type=socket.SOCK_STREAM)
+    *hosts, last = [str(each[4][0]) for each in sorted(found, key=lambda each: each[0] != dialing.family)]
+    for host in hosts:
+        with contextlib.suppress(OSError):
+            return socket.create_connection((host, endpoint.port), dialing.limit_s)
+    return socket.create_connection((last, endpoint.port), dialing.limit_s)
+
+
+def _connected(endpoint: Endpoint, dialing: Dialing) -> socket.socket:
     if endpoint.path is None:
-        connection = socket.create_connection((endpoint.host, endpoint.port), _CONNECT_LIMIT_S)
+        connection = (
+            _dialed(endpoint, dialing)
+            if dialing.family
+            else socket.create_connection((endpoint.host, endpoint.port), dialing.limit_s)
+        )
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         return connection

@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.cli.client.connection import Connection, Endpoint, NoConnectionError
+from pyredis_cluster.cli.client.connection import Connection, Dialing, Endpoint, NoConnectionError
 from pyredis_cluster.cli.client.formats import is_report
-from pyredis_cluster.cli.client.output import Output, bytes_of, complain, say, text_of
+from pyredis_cluster.cli.client.output import Output, complain, say, text_of
 from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.client.routing import ASKING, Redirection, follow, login_request
 from pyredis_cluster.protocol.command_stream import encode_request
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
-_REDIRECTION: Final = re.compile(rb"(MOVED|ASK) (\d+) (\S*):(\d+)")
-_MAX_REDIRECTIONS: Final = 16
-"""Nodes that disagree about a slot may send a client back and forth. Then the last redirection is printed."""
 _SUBSCRIBING: Final = frozenset({b"subscribe", b"psubscribe", b"ssubscribe"})
 _UNSUBSCRIBING: Final = frozenset({b"unsubscribe", b"punsubscribe", b"sunsubscribe"})
 _EVENTS: Final = _SUBSCRIBING | _UNSUBSCRIBING | {b"message", b"pmessage", b"smessage"}
@@ -41,6 +38,7 @@ class Settings:
     follows_redirections: bool = False
     interval_s: float = 0
     """The pause after each request."""
+    dialing: Dialing | None = None
 
 
 class Session:
@@ -81,7 +79,7 @@ class Session:
     def connection(self) -> Connection:
         """The connection, which is made if there is none. Raises NoConnectionError."""
         if self._connection is None:
-            self._connection = Connection(self.endpoint, self.settings.tls)
+            self._connection = Connection(self.endpoint, self.settings.tls, self.settings.dialing)
             self._sign_in()
         return self._connection
 
@@ -128,11 +126,9 @@ class Session:
 
     def _sign_in(self) -> None:
         """Send AUTH, SELECT and HELLO as far as they are needed, and as long as the server accepts them."""
-        user, password = self.settings.user, self.settings.password
-        if password is not None:
-            login = [bytes_of(word) for word in (user, password) if word]
-            if not self._is_accepted("AUTH", b"AUTH", *login):
-                return
+        login = login_request(self.settings.user, self.settings.password)
+        if login and not self._is_accepted("AUTH", *login):
+            return
         if self._select() and self.settings.uses_resp3:
             self._is_accepted("HELLO 3", b"HELLO", b"3")
 
@@ -150,31 +146,30 @@ class Session:
 
     def _final_reply(self, request: Sequence[bytes]) -> Reply | None:
         """The reply after all redirections. None if the server has shut down, as the request demanded."""
+        if request[0].lower() != b"shutdown":
+            return follow(request, self.endpoint.host, self._exchange, self._redirect)
         self.connection.send(encode_request(*request))
         try:
-            reply = self._reply_to(request)
+            return self._reply_to(request)
         except NoConnectionError:
-            if request[0].lower() != b"shutdown":
-                raise
             self.close()
             return None
-        for _ in range(_MAX_REDIRECTIONS if self.settings.follows_redirections else 0):
-            redirection = _REDIRECTION.fullmatch(reply.text) if reply.is_error else None
-            if redirection is None:
-                break
-            self._redirect(*redirection.groups())
-            self.connection.send(encode_request(*request))
-            reply = self._reply_to(request)
+
+    def _exchange(self, request: Sequence[bytes]) -> Reply:
+        self.connection.send(encode_request(*request))
+        reply = self._reply_to(request)
+        if request is ASKING and reply.is_error:
+            complain(f"ASKING failed: {text_of(reply.text)}")
         return reply
 
-    def _redirect(self, kind: bytes, slot: bytes, host: bytes, port: bytes) -> None:
-        # The host is empty if the node does not know the address at which clients reach the other one.
-        target = Endpoint(text_of(host) or self.endpoint.host, int(port))
+    def _redirect(self, redirection: Redirection) -> bool:
+        if not self.settings.follows_redirections:
+            return False
+        target = redirection.target
         if self.shows_redirections:
-            say(f"-> Redirected to slot [{int(slot)}] located at {target.host}:{target.port}")
+            say(f"-> Redirected to slot [{redirection.slot}] located at {target.host}:{target.port}")
         self.connect(target)
-        if kind == b"ASK":
-            self._is_accepted("ASKING", b"ASKING")
+        return True
 
     def _reply_to(self, request: Sequence[bytes]) -> Reply:
         """The last reply that belongs to the request. Messages and confirmations before it are printed."""

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.client.connection import Connection, Endpoint, NoConnectionError
 from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.client.routing import Redirection, follow, login_request
 from pyredis_cluster.protocol.command_stream import encode_request
 
-_MOST_REDIRECTIONS: Final = 5
 _GLANCE_S: Final = 0.0001
+_QUEUED: Final = Reply(Kind.STATUS, b"QUEUED")
 
 
 class Hop(NamedTuple):
@@ -38,6 +38,8 @@ class Client:
         self._limit_s = limit_s
         self._connections: dict[str, Connection] = {}
         self._turn = asyncio.Lock()
+        self.queued: dict[str, list[Sequence[bytes]]] = {}
+        """For each address, the requests of its latest transaction."""
 
     async def call(self, address: str, request: Sequence[bytes]) -> Reply:
         """The reply of the node at `address`."""
@@ -47,18 +49,20 @@ class Client:
     async def follow(self, address: str, request: Sequence[bytes]) -> tuple[list[Hop], Reply]:
         """Send a request, and follow its redirections as `redis-cli -c` does."""
         hops: list[Hop] = []
-        while True:
-            reply = await self.call(address, request)
-            code, *rest = reply.text.decode("utf-8", "replace").split(" ") if reply.is_error else [""]
-            target = rest[1] if code in ("MOVED", "ASK") and len(rest) == 2 else ""
-            # An address without a host means the host of the node that has replied.
-            target = address.rpartition(":")[0] + target if target.startswith(":") else target
-            if not self._is_node(target) or len(hops) == _MOST_REDIRECTIONS:
-                return [*hops, Hop(address, "")], reply
-            hops.append(Hop(address, code))
-            address = target
-            if code == "ASK":
-                await self.call(address, [b"ASKING"])
+        visited = [address]
+
+        def accepts(redirection: Redirection) -> bool:
+            if is_node := self._is_node(target := f"{redirection.target.host}:{redirection.target.port}"):
+                hops.append(Hop(visited[-1], redirection.kind))
+                visited.append(target)
+            return is_node
+
+        def ask(words: Sequence[bytes]) -> Reply:
+            return self._call(visited[-1], words)
+
+        async with self._turn:
+            reply = await asyncio.to_thread(follow, request, address.rpartition(":")[0], ask, accepts)
+        return [*hops, Hop(visited[-1], "")], reply
 
     def close(self) -> None:
         """Close all connections. A request that waits for its reply fails."""
@@ -67,10 +71,15 @@ class Client:
 
     def _call(self, address: str, request: Sequence[bytes]) -> Reply:
         try:
-            return self._exchange(self._open(address), request)
+            reply = self._exchange(self._open(address), request)
         except NoConnectionError as error:
             self._drop(address)
             return Reply(Kind.ERROR, f"NOREPLY {str(error).removeprefix('Error: ')}".encode())
+        if request[0].lower() == b"multi" and not reply.is_error:
+            self.queued[address] = []
+        elif reply == _QUEUED:
+            self.queued.setdefault(address, []).append(request)
+        return reply
 
     def _exchange(self, connection: Connection, request: Sequence[bytes]) -> Reply:
         connection.send(encode_request(*request))
@@ -88,11 +97,8 @@ class Client:
             raise NoConnectionError(f"{address} is not the address of a node")
         credentials = self._credentials(address)
         connection = self._connections[address] = Connection(Endpoint(host, int(port)), credentials.tls)
-        if credentials.password is not None:
-            login = [
-                os.fsencode(word) for word in (credentials.user, credentials.password) if word is not None
-            ]
-            self._exchange(connection, [b"AUTH", *login])
+        if login := login_request(credentials.user, credentials.password):
+            self._exchange(connection, login)
         return connection
 
     def _drop(self, address: str) -> None:

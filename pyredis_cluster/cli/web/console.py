@@ -16,6 +16,7 @@ from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 _MOST_CHARACTERS: Final = 20_000
 _MOST_KEYS: Final = 8
 _ENDLESS: Final = frozenset((b"monitor", b"subscribe", b"psubscribe", b"ssubscribe", b"sync", b"psync"))
+_WITH_PASSWORDS: Final = frozenset((b"config", b"acl", b"sentinel", b"exec"))
 _SECRET_NAME: Final = re.compile(rb"requirepass|(master|primary)auth|passwords|[\w-]+-pass", re.IGNORECASE)
 _PASSWORD_HASH: Final = re.compile(rb"#[0-9a-f]{64}")
 _HIDDEN: Final = b"(hidden)"
@@ -56,7 +57,11 @@ async def run_line(client: Client, address: str, line: str) -> Outcome:
     if request[0].lower() in _ENDLESS:
         raise RefusalError(f"{request[0].decode().upper()} never ends: use pyredis-cli in a terminal for it.")
     hops, reply = await client.follow(address, request)
-    reply = without_passwords(reply)
+    queued = client.queued.get(hops[-1].address, [])
+    if request[0].lower() == b"exec" and len(queued) == len(reply.items):
+        reply = reply._replace(items=tuple(map(_as_shown, queued, reply.items)))
+    else:
+        reply = _as_shown(request, reply)
     text = reply.text if is_report(request) and reply.text and not reply.is_error else formatted(reply)
     shown = text.decode("utf-8", "backslashreplace").replace("\r\n", "\n").rstrip("\n")
     if len(shown) > _MOST_CHARACTERS:
@@ -77,6 +82,15 @@ def _keys_of(request: list[bytes]) -> Sequence[bytes]:
     if command is None or len(request) < abs(command.arity):
         return []
     return [request[place] for place, _ in key_accesses(command, request)]
+
+
+def _as_shown(request: Sequence[bytes], reply: Reply) -> Reply:
+    """The reply without passwords. Data is shown as it is, but an unknown command may be a renamed CONFIG."""
+    from pyredis_cluster.commands.registry import COMMANDS
+
+    name = request[0].lower()
+    is_data = name not in _WITH_PASSWORDS and (name in COMMANDS or b"." in name)
+    return reply if is_data else without_passwords(reply)
 
 
 def without_passwords(reply: Reply) -> Reply:

@@ -1,17 +1,24 @@
 """pyredis-cli without a terminal. `tests/integration/test_client_output.py` compares it with redis-cli."""
 
 import io
+import os
+import socket
 import subprocess
 import sys
 
 import pytest
 
 from pyredis_cluster import Cluster, Server
+from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.client.arguments import run_client
 from pyredis_cluster.cli.client.history import has_secret
 from pyredis_cluster.cli.client.manual import own_manual
 from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
+from pyredis_cluster.cli.finding import find_node
+from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.protocol.reply_reader import BadReplyError
+from pyredis_cluster.protocol.words import quote_word
+from tests.support.cost import peak_bytes
 from tests.support.tutorial import PYREDIS_CLI
 
 
@@ -74,6 +81,63 @@ def test_cluster_commands_get_the_login(cli):
     assert shown.endswith("[OK] All 16384 slots covered.\n")
 
 
+@pytest.mark.parametrize(
+    "login", [["--user", "alice", "--pass", ""], ["--user", "alice"], ["-u", "redis://alice:@"]]
+)
+def test_an_empty_password_signs_in(cli, login, monkeypatch):
+    monkeypatch.setenv("REDISCLI_AUTH", "")
+    with Server(config={"user": "alice on nopass +@all"}) as server:
+        assert cli(*login, "-p", server.port, "acl", "whoami")[:2] == (0, "alice\n")
+
+
+def test_a_password_in_a_url_is_taken_as_it_is_and_never_printed(cli):
+    with Server(config={"requirepass": "a/b#c?[d"}) as server:
+        assert cli("-u", f"redis://:a/b#c?[d@127.0.0.1:{server.port}", "ping")[:2] == (0, "PONG\n")
+    for url in ("redis://alice:secret", "redis://127.0.0.1:1/secret", "redis://a:secret/1@127.0.0.1:x"):
+        code, _, error = cli("-u", url, "ping")
+        assert code == 2
+        assert "secret" not in error
+    assert find_node(["redis://alice:a/b#c@127.0.0.1"], Credentials())[1] == Credentials("alice", "a/b#c")
+
+
+@pytest.mark.parametrize(
+    ("words", "database"), [("-n 1 -u URL/0", 0), ("-n 1 -u URL/0 -n 2", 2), ("-n 1 -u URL", 1)]
+)
+def test_the_later_option_wins(redis_server, cli, words, database):
+    words = words.replace("URL", f"redis://127.0.0.1:{redis_server.port}").split()
+    assert f" db={database} " in cli(*words, "client", "info")[1]
+    assert cli(*words, "--csv", "--raw", "echo", "a")[1] == "a\n"
+
+
+@pytest.mark.parametrize(("option", "first"), [("-4", "127.0.0.1"), ("-6", "::1")])
+def test_the_preferred_family_is_tried_first(cli, monkeypatch, option, first):
+    def refuse(address, limit_s):
+        tried.append((address[0], limit_s))
+        raise ConnectionRefusedError
+
+    tried, found = [], [(socket.AF_INET6, 1, 6, "", ("::1", 1)), (socket.AF_INET, 1, 6, "", ("127.0.0.1", 1))]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
+    monkeypatch.setattr(socket, "create_connection", refuse)
+    assert cli(option, "-t", 0.5, "--verbose", "-h", "localhost", "ping")[0] == 1
+    assert (tried[0], len(tried)) == ((first, 0.5), 2)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs a device that is always full")
+@pytest.mark.parametrize("words", ["cli -p PORT echo a", "--version", "status --help"])
+def test_output_that_cannot_be_written_is_one_line(redis_server, words):
+    argv = [sys.executable, "-m", "pyredis_cluster", *words.replace("PORT", str(redis_server.port)).split()]
+    with open("/dev/full", "wb") as full:
+        done = subprocess.run(argv, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
+    assert (done.returncode, done.stderr) == (1, "Write error: [Errno 28] No space left on device\n")
+
+
+def test_quoting_takes_a_few_times_the_memory_of_a_value():
+    value = b"x" * 100_000 + b"\n"
+    assert peak_bytes(lambda: quote_word(value)) < 4 * len(value)
+    assert peak_bytes(lambda: printable("\0" * len(value))) < 8 * len(value)
+
+
 def test_cluster_is_an_ordinary_argument_after_the_command(redis_server, cli):
     assert cli("-p", redis_server.port, "echo", "--cluster") == (0, "--cluster\n", "")
 
@@ -92,10 +156,11 @@ def test_a_pipe_without_replies_ends(redis_server, cli):
 @pytest.mark.parametrize(
     ("words", "cause"),
     [
-        ("--bigkeys", "No such option"),
+        ("--bigkeys", "lacks redis-cli's option --bigkeys"),
+        ("--scam", "No such option"),
         ("-p 0", "not in the range"),
         ("-u http://host", "must begin with redis://"),
-        ("-u redis://host:port", "Port could not be cast"),
+        ("-u redis://host:port", "host or port is invalid"),
         ("-u redis://host/first", "not a valid integer"),
         ("--scan get a", "take no command"),
     ],

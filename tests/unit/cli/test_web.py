@@ -144,9 +144,11 @@ async def test_the_console_hides_passwords_and_names_its_limits() -> None:
         }
         for line in ("CONFIG GET *", "config get MASTERAUTH", "ACL LIST", "ACL GETUSER default"):
             assert "(hidden)" in (await typed(line))["text"]
-        for line in ("HELLO 3", "MULTI", "CONFIG GET requirepass"):
+        await typed(f"HSET b boarding-pass 12A requirepass #{'a' * 64}")
+        assert "(hidden)" not in (await typed("HGETALL b"))["text"]
+        for line in ("HELLO 3", "MULTI", "HGETALL b", "CONFIG GET requirepass"):
             await typed(line)
-        assert "(hidden)" in (await typed("EXEC"))["text"]
+        assert (await typed("EXEC"))["text"].count("(hidden)") == 1
         cluster.nodes[0].faults.moved("127.0.0.1:1", times=1)
         assert (await typed("GET b"))["hops"] == [[a, ""]]
         assert "wrong number" in (await typed("EVAL"))["text"]

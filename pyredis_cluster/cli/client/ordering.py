@@ -1,0 +1,93 @@
+"""Where options of `pyredis-cli` contradict each other, the later one wins, as in redis-cli."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from pyredis_cluster.cli.client.connection import HIGHEST_PORT
+from pyredis_cluster.cli.urls import split_url
+
+FORMATS: Final = {"raw": "raw", "no_raw": "formatted", "as_json": "json", "csv": "csv"}
+"""The format of the output for each option that chooses one."""
+_LACKING: Final = [
+    "-X",
+    "--name",
+    "--quoted-input",
+    "--quoted-json",
+    "--quoted-pattern",
+    "--stat",
+    "--latency",
+    "--latency-history",
+    "--latency-dist",
+    "--intrinsic-latency",
+    "--lru-test",
+    "--replica",
+    "--slave",
+    "--rdb",
+    "--functions-rdb",
+    "--bigkeys",
+    "--memkeys",
+    "--hotkeys",
+    "--memkeys-samples",
+    "--keystats",
+    "--keystats-samples",
+    "--cursor",
+    "--top",
+    "--ldb",
+    "--ldb-sync-mode",
+    "--mono",
+    "--vset-recall",
+    "--vset-recall-count",
+    "--vset-recall-ef",
+    "--vset-recall-ele",
+]
+
+
+class InOrder(click.Command):
+    """A command whose URLs set other options. Its function also gets `format`, the last one chosen."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            given, _, order = self.make_parser(ctx).parse_args(list(args))
+        except click.NoSuchOption as error:
+            if error.option_name not in _LACKING and "-recall" not in error.option_name:
+                raise
+            raise click.UsageError(
+                f"This program lacks redis-cli's option {error.option_name}.", ctx
+            ) from None
+        rest = super().parse_args(ctx, args)
+        options, urls = ctx.params, iter(ctx.params.pop("urls"))
+        usual = dict(options)
+        options["format"] = None
+        for name in (each.name or "" for each in order):
+            if name == "urls":
+                options |= _options_in(next(urls))
+            elif name in FORMATS:
+                options["format"] = FORMATS[name]
+            elif name in given:
+                options[name] = usual[name]
+        return rest
+
+
+def _options_in(text: str) -> dict[str, Any]:
+    """The options that a URL stands for. Raises click.BadParameter."""
+    try:
+        url = split_url(text)
+        if url.port == 0:
+            raise ValueError(f"its port is not from 1 to {HIGHEST_PORT}")
+        if url.database and not url.database.isdecimal():
+            raise ValueError("its database is not a valid integer")
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="'-u'") from None
+    *_, user, password = None, None, *url.login  # A single word before the `@` is the password.
+    parts = {
+        "host": url.host,
+        "port": url.port,
+        "database": int(url.database) if url.database else None,
+        "tls": url.is_tls or None,
+        "user": user,
+        "password": password,
+    }
+    return {name: value for name, value in parts.items() if value is not None}
