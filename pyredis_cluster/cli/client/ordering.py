@@ -11,38 +11,11 @@ from pyredis_cluster.cli.urls import split_url
 
 FORMATS: Final = {"raw": "raw", "no_raw": "formatted", "as_json": "json", "csv": "csv"}
 """The format of the output for each option that chooses one."""
-_LACKING: Final = [
-    "-X",
-    "--name",
-    "--quoted-input",
-    "--quoted-json",
-    "--quoted-pattern",
-    "--stat",
-    "--latency",
-    "--latency-history",
-    "--latency-dist",
-    "--intrinsic-latency",
-    "--lru-test",
-    "--replica",
-    "--slave",
-    "--rdb",
-    "--functions-rdb",
-    "--bigkeys",
-    "--memkeys",
-    "--hotkeys",
-    "--memkeys-samples",
-    "--keystats",
-    "--keystats-samples",
-    "--cursor",
-    "--top",
-    "--ldb",
-    "--ldb-sync-mode",
-    "--mono",
-    "--vset-recall",
-    "--vset-recall-count",
-    "--vset-recall-ef",
-    "--vset-recall-ele",
-]
+_LACKING: Final = """
+    -X --name --quoted-input --quoted-json --quoted-pattern --stat --latency --latency-history --latency-dist
+    --intrinsic-latency --lru-test --replica --slave --rdb --functions-rdb --bigkeys --memkeys --hotkeys
+    --memkeys-samples --keystats --keystats-samples --cursor --top --ldb --ldb-sync-mode --mono
+"""
 
 
 class InOrder(click.Command):
@@ -52,7 +25,7 @@ class InOrder(click.Command):
         try:
             given, _, order = self.make_parser(ctx).parse_args(list(args))
         except click.NoSuchOption as error:
-            if error.option_name not in _LACKING and "-recall" not in error.option_name:
+            if error.option_name not in _LACKING.split():
                 raise
             raise click.UsageError(
                 f"This program lacks redis-cli's option {error.option_name}.", ctx
