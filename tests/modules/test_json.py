@@ -1,6 +1,7 @@
 """What transcripts of JSON do not show: events, limits, versions, kept data, and damaged input."""
 
 import contextlib
+import json
 from random import Random
 
 import pytest
@@ -81,15 +82,64 @@ def test_a_document_cannot_grow_too_deep_to_be_loaded(talk):
     [
         ("$[?" + "(" * 5000, b"more than 32 nested"),
         ("$" + "[?@" * 5000, b"more than 32 nested"),
-        ("$" + "[0,0,0,0,0,0,0,0]" * 30, b"more than 1000 matches"),
+        ("$" + "[0,0,0,0,0,0,0,0]" * 30, b"too many steps"),
         ("$[" + "9" * 5000 + "]", b"Error occurred on position 2"),
     ],
     ids=["parentheses", "filters", "matches", "digits"],
 )
-def test_limits_of_paths(talk, monkeypatch, path, error):
-    monkeypatch.setattr("pyredis_cluster.modules.json.paths.MAX_MATCHES", 1000)
+def test_limits_of_paths(talk, path, error):
     talk.ask("JSON.SET", "k", "$", "[" * 40 + "]" * 40)
     assert error in talk.ask("JSON.GET", "k", path).text
+
+
+ZEROS = json.dumps([0] * 5000)
+LONG = json.dumps("x" * 40_000)
+AGAIN = "[" + ",".join(["0"] * 5000) + "]"
+COSTLY = {
+    "set": (ZEROS, "SET", "k", "$[*]", ZEROS),
+    "merge": (ZEROS, "MERGE", "k", "$[*]", ZEROS),
+    "parts of mset": (ZEROS, "MSET", *["k", "$[:300]", ZEROS] * 3),
+    "append": (json.dumps([[]] * 5000), "ARRAPPEND", "k", "$[*]", ZEROS),
+    "strings": (json.dumps([""] * 5000), "STRAPPEND", "k", "$[*]", LONG),
+    "one string": ('[""]', "STRAPPEND", "k", f"${AGAIN}", '"0123456789"'),
+    "repeated match": (f"[{LONG}]", "GET", "k", f"${AGAIN}"),
+    "repeated path": (LONG, "GET", "k", "FORMAT", "EXPAND", *["$"] * 5000),
+    "repeated key": (LONG, "MGET", *["k"] * 2000, "$"),
+    "indent": (ZEROS, "GET", "k", "INDENT", LONG),
+    "recursion": ("[" * 100 + "]" * 100, "TYPE", "k", "..*..*..*..*..*"),
+    "filters": ("[" * 100 + "]" * 100, "DEL", "k", "$..[?(@..[?(@..[?(@..*)])])]"),
+    "patterns": (json.dumps(["x" * 40_000, *[0] * 5000]), "GET", "k", '$[?($[0]=~"y")]'),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", COSTLY)
+def test_a_small_request_with_a_great_cost_is_refused(talk, case):
+    document, name, *words = COSTLY[case]
+    talk.ask("HELLO", 3)
+    talk.ask("JSON.SET", "k", "$", document)
+    assert b"too many" in talk.ask(f"JSON.{name}", *words).text[:100]
+    assert json.loads(talk.ask("JSON.GET", "k").text) == json.loads(document)
+
+
+def test_a_large_document_has_a_larger_budget(talk, monkeypatch):
+    monkeypatch.setattr("pyredis_cluster.modules.json.budget._FREE_STEPS", 0)
+    monkeypatch.setattr("pyredis_cluster.modules.json.budget._FREE_BYTES", 0)
+    talk.ask("JSON.SET", "k", "$", json.dumps([{"a": {"b": n}} for n in range(100)]))
+    assert len(json.loads(talk.ask("JSON.GET", "k", "$..*").text)) == 300
+    assert talk.ask("JSON.GET", "k", "$..[?(@.b==7||@.b==9)].b").text == b"[7,9]"
+
+
+@pytest.mark.slow
+def test_the_kept_size_follows_each_write(talk):
+    for seed in range(200):
+        random = Random(seed)
+        talk.ask("JSON.SET", "key", "$", json.dumps(generated.node(random, 3)))
+        talk.ask("MEMORY", "USAGE", "key")
+        for _ in range(5):
+            talk.ask(*generated.request(random))
+        if talk.ask("COPY", "key", "cop", "REPLACE").text == b"1":
+            assert talk.ask("MEMORY", "USAGE", "key") == talk.ask("MEMORY", "USAGE", "cop"), seed
 
 
 def test_writes_that_the_real_module_gets_wrong(talk):

@@ -16,6 +16,8 @@ TYPE_NAMES: Final[dict[type, str]] = {
     type(None): "null",
 }
 NUMBERS: Final = (int, float)
+_STATIC_INTEGERS: Final = range(-128, 384)
+_SHORT_INTEGERS: Final = range(-(1 << 23), 1 << 23)
 
 
 def copied(node: Node) -> Node:
@@ -34,23 +36,22 @@ def are_equal(left: Node, right: Node) -> bool:
     return type(left) is type(right) and left == right
 
 
-def remove_member(members: dict[str, Node], name: str) -> None:
-    """Remove a member. As in the real module, the last member takes its place. O(n)."""
-    last = members.popitem()
-    if last[0] != name:
-        items = [last if item[0] == name else item for item in members.items()]
-        members.clear()
-        members.update(items)
+def size_of(node: Node) -> int:
+    """The bytes that the real module needs for a node that it has just parsed. O(n)."""
+    if isinstance(node, str):
+        return 8 + len(node.encode())
+    if isinstance(node, float):
+        return 24
+    if isinstance(node, int):
+        return 8 if node in _STATIC_INTEGERS else 12 if node in _SHORT_INTEGERS else 24
+    if node is None:
+        return 8
+    if isinstance(node, list):
+        return frame_size(node) + sum(map(size_of, node))
+    return frame_size(node) + sum(len(name.encode()) + size_of(each) for name, each in node.items())
 
 
-def merged(target: Node, patch: Node) -> Node:
-    """Apply a merge patch (RFC 7396). `target` may be changed; the result shares nothing with `patch`."""
-    if not isinstance(patch, dict):
-        return copied(patch)
-    members = target if isinstance(target, dict) else {}
-    for name, each in patch.items():
-        if each is not None:
-            members[name] = merged(members.get(name), each)
-        elif name in members:
-            remove_member(members, name)
-    return members
+def frame_size(node: list[Node] | dict[str, Node]) -> int:
+    """The bytes of an array or object without its members."""
+    capacity = max(4, 1 << (len(node) - 1).bit_length())
+    return 24 + (8 if isinstance(node, list) else 24) * capacity if node else 8

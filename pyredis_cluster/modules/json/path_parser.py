@@ -152,7 +152,7 @@ class _Parser:
             parts.append(part())
         if len(parts) == 1:
             return parts[0]
-        return lambda node, root: combine(each(node, root) for each in parts)
+        return lambda node, budget: combine(each(node, budget) for each in parts)
 
     def _test(self) -> Condition:
         if self._accept(r"\("):
@@ -161,19 +161,19 @@ class _Parser:
             return condition
         left = self._operand("single_filter")
         if not (symbol := self._accept("[<>=!]=|[<>]|=~")):
-            return lambda node, root: len(left(node, root)) == 1
+            return lambda node, budget: paths.exists(left(node, budget), budget)
         right = self._operand(_OPERANDS)
-        return lambda node, root: paths.compares(symbol, left(node, root), right(node, root))
+        return lambda node, budget: paths.compares(symbol, left(node, budget), right(node, budget), budget)
 
     def _operand(self, expected: str) -> Operand:
         if origin := self._accept("[@$]"):
             steps = self._steps()
-            return lambda node, root: [
-                each for _, each in paths.follow(steps, node if origin == "@" else root, root)
+            return lambda node, budget: [
+                each for _, each in paths.follow(steps, node if origin == "@" else budget.root, budget)
             ]
         string = self._accept(_STRING)
         constant = [_unquoted(string) if string else parse(self._expect(_CONSTANT, expected).encode())]
-        return lambda node, root: constant
+        return lambda node, budget: constant
 
 
 def _unquoted(string: str) -> str:

@@ -4,43 +4,35 @@ from __future__ import annotations
 
 import operator
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from itertools import islice
 from typing import Any, Final, TypeAlias
 
 from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json.budget import MATCH, Budget
 from pyredis_cluster.modules.json.nodes import NUMBERS, are_equal
-from pyredis_cluster.protocol.errors import CommandError
 
 Location: TypeAlias = tuple[str | int, ...]
 """The names and indexes that lead from the root to a node."""
 Match: TypeAlias = tuple[Location, Any]
-Step: TypeAlias = Callable[[Location, Node, Node], Iterable[Match]]
-"""Gets a node's location, the node and the root. Returns the matches that follow from the node."""
-Condition: TypeAlias = Callable[[Node, Node], bool]
-"""Gets a candidate of a filter and the root."""
-Operand: TypeAlias = Callable[[Node, Node], list[Node]]
+Step: TypeAlias = Callable[[Location, Node, Budget], list[Match]]
+"""Gets a node's location and the node. Returns the matches that follow from the node."""
+Condition: TypeAlias = Callable[[Node, Budget], bool]
+"""Gets a candidate of a filter."""
+Operand: TypeAlias = Callable[[Node, Budget], list[Node]]
 """Like a condition, but returns nodes. It has a value only if that is exactly one."""
-
-MAX_MATCHES: Final = 1_000_000
-"""Steps such as `[0,0]` multiply the matches, so without a limit a short path could exhaust the memory."""
 
 _ORDERINGS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 
-class TooManyMatchesError(CommandError, ValueError):
-    """An error reply for commands, and a ValueError for other modules."""
-
-
-def members(location: Location, node: Node, root: Node = None) -> list[Match]:
+def members(location: Location, node: Node, budget: Budget | None = None) -> list[Match]:
     """The step `*`."""
     items = node.items() if isinstance(node, dict) else enumerate(node) if isinstance(node, list) else ()
     return [((*location, key), each) for key, each in items]
 
 
-def descendants(location: Location, node: Node, root: Node) -> list[Match]:
+def descendants(location: Location, node: Node, budget: Budget) -> list[Match]:
     """The step `..`: the node and all below it, each before its members."""
     found, pending = [], [(location, node)]
     while pending:
@@ -55,7 +47,7 @@ class Names:
 
     keys: Sequence[str]
 
-    def __call__(self, location: Location, node: Node, root: Node) -> list[Match]:
+    def __call__(self, location: Location, node: Node, budget: Budget) -> list[Match]:
         if not isinstance(node, dict):
             return []
         return [((*location, name), node[name]) for name in self.keys if name in node]
@@ -67,7 +59,7 @@ class Indexes:
 
     keys: Sequence[int]
 
-    def __call__(self, location: Location, node: Node, root: Node) -> list[Match]:
+    def __call__(self, location: Location, node: Node, budget: Budget) -> list[Match]:
         if not isinstance(node, list):
             return []
         indexes = [max(0, len(node) + index) if index < 0 else index for index in self.keys]
@@ -80,8 +72,10 @@ class Range:
 
     part: slice
 
-    def __call__(self, location: Location, node: Node, root: Node) -> list[Match]:
-        return members(location, node)[self.part] if isinstance(node, list) else []
+    def __call__(self, location: Location, node: Node, budget: Budget) -> list[Match]:
+        if not isinstance(node, list):
+            return []
+        return [((*location, index), node[index]) for index in range(len(node))[self.part]]
 
 
 @dataclass(slots=True, frozen=True)
@@ -90,21 +84,32 @@ class Filter:
 
     condition: Condition
 
-    def __call__(self, location: Location, node: Node, root: Node) -> list[Match]:
+    def __call__(self, location: Location, node: Node, budget: Budget) -> list[Match]:
         candidates = members(location, node) if isinstance(node, (dict, list)) else [(location, node)]
-        return [match for match in candidates if self.condition(match[1], root)]
+        return [match for match in candidates if self.condition(match[1], budget)]
 
 
-def compares(symbol: str, left: list[Any], right: list[Any]) -> bool:
+def exists(operand: list[Node], budget: Budget) -> bool:
+    """Whether an operand has a value."""
+    budget.spend_steps(1)
+    return len(operand) == 1
+
+
+def compares(symbol: str, left: list[Any], right: list[Any], budget: Budget) -> bool:
     """Compare the results of two operands. Without a value or between different types, only `!=` holds."""
     if symbol == "!=":
-        return not compares("==", left, right)
+        return not compares("==", left, right, budget)
+    budget.spend_steps(1)
     if len(left) != 1 or len(right) != 1:
         return False
     first, second = left[0], right[0]
     are_numbers = type(first) in NUMBERS and type(second) in NUMBERS
     if not are_numbers and type(first) is not type(second):
         return False
+    if symbol == "=~" and isinstance(first, str):
+        budget.spend_bytes(len(first) + len(second))
+    elif symbol == "==" and isinstance(first, (dict, list)) and len(first) == len(second):
+        budget.spend_on([first])
     if symbol == "=~":
         return isinstance(first, str) and bool((pattern := _pattern(second)) and pattern.search(first))
     if symbol == "==":
@@ -122,14 +127,19 @@ def _pattern(text: str) -> re.Pattern[str] | None:
         return None
 
 
-def follow(steps: Sequence[Step], start: Node, root: Node) -> list[Match]:
-    """The matches that `steps` lead to from `start`. Raises TooManyMatchesError."""
+def follow(steps: Sequence[Step], start: Node, budget: Budget) -> list[Match]:
+    """The matches that `steps` lead to from `start`. Raises TooMuchWorkError."""
     matches: list[Match] = [((), start)]
     for step in steps:
-        found = (match for location, node in matches for match in step(location, node, root))
-        matches = list(islice(found, MAX_MATCHES + 1))
-        if len(matches) > MAX_MATCHES:
-            raise TooManyMatchesError(f"ERR a step of the path has more than {MAX_MATCHES} matches")
+        width = len(step.keys) if isinstance(step, (Names, Indexes)) else 0
+        budget.spend_steps(len(matches) * max(width, 1))
+        earlier, matches = matches, []
+        for location, node in earlier:
+            matches += (found := step(location, node, budget))
+            if width != 1:  # A single name or index does not add to the number of matches.
+                budget.spend_steps(MATCH * len(found))
+        if not matches:
+            break
     return matches
 
 
@@ -139,25 +149,45 @@ class Path:
     `given` is the text of the request, and `text` the JSONPath that it stands for.
     """
 
-    __slots__ = ("_names", "given", "is_legacy", "is_single", "steps", "text")
+    __slots__ = ("_names", "given", "is_legacy", "is_single", "may_overlap", "steps", "text")
 
     def __init__(self, given: str, text: str, steps: Sequence[Step]) -> None:
         self.given, self.text, self.steps = given, text, steps
         self.is_legacy = given != text
         self.is_single = all(isinstance(step, (Names, Indexes)) and len(step.keys) == 1 for step in steps)
+        self.may_overlap = any(
+            step is descendants or (isinstance(step, (Names, Indexes)) and len(step.keys) > 1)
+            for step in steps
+        )
+        """Whether a node can be among the matches twice, or also within another match."""
         names = [step.keys[0] for step in steps if isinstance(step, Names)]
         self._names = names if self.is_single and len(names) == len(steps) else None
 
-    def matches(self, root: Node) -> list[Match]:
-        """The selected nodes with their locations."""
-        return follow(self.steps, root, root)
+    def matches(self, root: Node, budget: Budget) -> list[Match]:
+        """The selected nodes with their locations. Raises TooMuchWorkError."""
+        budget.enter(root)
+        return follow(self.steps, root, budget)
 
-    def select(self, root: Node) -> list[Node]:
-        """The selected nodes. A path of names only, as most fields of an index have, takes a shortcut."""
+    def select(self, root: Node, budget: Budget | None = None) -> list[Node]:
+        """The selected nodes, for reading them. Raises TooMuchWorkError.
+
+        A path of names only, as most fields of an index have, takes a shortcut.
+        """
+        if budget is None and self._names is not None:
+            return self._named(root)
+        budget = budget or Budget()
+        is_new = budget.enter(root)
         if self._names is None:
-            return [node for _, node in self.matches(root)]
+            nodes = [node for _, node in follow(self.steps, root, budget)]
+        else:
+            nodes = self._named(root)
+        if self.may_overlap or not is_new:
+            budget.spend_on(nodes)
+        return nodes
+
+    def _named(self, root: Node) -> list[Node]:
         node = root
-        for name in self._names:
+        for name in self._names or ():
             if not isinstance(node, dict) or name not in node:
                 return []
             node = node[name]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyredis_cluster.execution.documents import Node
@@ -42,15 +43,25 @@ def parse(text: bytes, *, allows_rest: bool = False) -> Node:
     return node
 
 
-def depth_of(node: Node) -> int:
-    """How many arrays and objects are nested in `node`, including itself. O(n)."""
-    depth, level = 0, [node]
+def _levels(node: Node) -> Iterator[list[Node]]:
+    """The members of `node`, then the members of these, and so on. O(n)."""
+    level = [node]
     while containers := [each for each in level if isinstance(each, (dict, list))]:
         level = [
             child for each in containers for child in (each.values() if isinstance(each, dict) else each)
         ]
-        depth += 1
-    return depth
+        yield level
+
+
+def depth_of(node: Node) -> int:
+    """How many arrays and objects are nested in `node`, including itself. O(n)."""
+    return sum(1 for _ in _levels(node))
+
+
+def layout_bytes(node: Node, layout: Layout) -> int:
+    """About how many bytes `layout` adds to the text of `node`. O(n)."""
+    indent, gaps = len(layout.indent), len(layout.newline) + len(layout.space)
+    return sum(len(level) * (depth * indent + gaps) for depth, level in enumerate(_levels(node), 1))
 
 
 def compact(node: Node) -> bytes:

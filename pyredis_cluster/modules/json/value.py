@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Self, cast
 
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleValue
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.modules.json.nodes import copied
+from pyredis_cluster.modules.json.nodes import copied, frame_size, size_of
 from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Location
 from pyredis_cluster.modules.json.text import compact, parse
 
 _TEXT_VERSIONS: Final = (2, 3)
 """The versions of the RDB layout that hold the document as text. JSON 1 stored a tree."""
-_STATIC_INTEGERS: Final = range(-128, 384)
-_SHORT_INTEGERS: Final = range(-(1 << 23), 1 << 23)
+REMOVED: Final[Any] = object()
+"""Stands for the value of a member that is to be removed."""
 
 
 class Document(ModuleValue):
-    """A tree of nodes. No node is in it twice, or in another document."""
+    """A tree of nodes. No node is in it twice, or in another document.
 
-    __slots__ = ("root",)
+    Only its methods change it, so that they can keep its size once that has been asked for.
+    """
+
+    __slots__ = ("_size", "root")
 
     type_name = b"ReJSON-RL"
     rdb_name = "ReJSON-RL"
@@ -30,6 +33,7 @@ class Document(ModuleValue):
 
     def __init__(self, root: Node) -> None:
         self.root = root
+        self._size: int | None = None
 
     @classmethod
     def load(cls, fields: Fields) -> Self:
@@ -54,11 +58,74 @@ class Document(ModuleValue):
     def put(self, location: Location, node: Node) -> None:
         """Replace the node at `location`, or add it to an object. Otherwise raises LookupError."""
         if not location:
-            self.root = node
-        elif isinstance(parent := self.at(location[:-1]), dict if isinstance(location[-1], str) else list):
-            cast("Any", parent)[location[-1]] = node
-        else:
+            if node is not self.root:
+                self.root, self._size = node, None
+            return
+        parent, last = self.at(location[:-1]), location[-1]
+        if isinstance(last, str) and isinstance(parent, dict):
+            self.change_members(parent, [(last, node)])
+        elif not (isinstance(last, int) and isinstance(parent, list)):
             raise LookupError(location)
+        elif parent[last] is not node:
+            self.splice(parent, slice(last, last + 1), [node])
+
+    def splice(self, array: list[Node], part: slice, nodes: Sequence[Node] = ()) -> list[Node]:
+        """Replace a part of one of the document's arrays with `nodes`, and return that part."""
+        frame, removed = self._frame(array), array[part]
+        array[part] = nodes
+        if self._size is not None:
+            self._size += frame_size(array) - frame + sum(map(size_of, nodes)) - sum(map(size_of, removed))
+        return removed
+
+    def change_members(self, members: dict[str, Node], changes: Iterable[tuple[str, Node]]) -> None:
+        """Set members of one of the document's objects, or remove those whose new value is `REMOVED`.
+
+        As in the real module, the last member takes the place of a removed one. That is O(n), once for all.
+        """
+        frame = self._frame(members)
+        names: list[str] = []
+        places: dict[str, int] = {}
+        for name, node in changes:
+            if (old := members.get(name, REMOVED)) is node:
+                continue
+            if self._size is not None:
+                self._size += _member_size(name, node) - _member_size(name, old)
+            if node is not REMOVED:
+                members[name] = node
+                if names and old is REMOVED:
+                    places[name] = len(names)
+                    names.append(name)
+            elif not names and name == next(reversed(members)):
+                members.popitem()
+            else:
+                names = names or list(members)
+                places = places or dict(zip(names, range(len(names)), strict=True))
+                del members[name]
+                if (last := names.pop()) != name:
+                    names[places[name]], places[last] = last, places[name]
+                del places[name]
+        if names:
+            nodes = list(map(members.__getitem__, names))
+            members.clear()
+            members.update(zip(names, nodes, strict=True))
+        if self._size is not None:
+            self._size += frame_size(members) - frame
+
+    def merged(self, target: Node, patch: Node) -> Node:
+        """Apply a merge patch (RFC 7396) to one of the document's nodes. Returns the node for its place."""
+        if not isinstance(patch, dict):
+            return copied(patch)
+        if not isinstance(target, dict):
+            return {name: self.merged(None, each) for name, each in patch.items() if each is not None}
+        changes = [
+            (name, REMOVED if each is None else self.merged(target.get(name), each))
+            for name, each in patch.items()
+        ]
+        self.change_members(target, changes)
+        return target
+
+    def _frame(self, node: list[Node] | dict[str, Node]) -> int:
+        return 0 if self._size is None else frame_size(node)
 
     def has(self, location: Location) -> bool:
         """Whether a node is at `location`."""
@@ -75,7 +142,10 @@ class Document(ModuleValue):
         return 1
 
     def memory_bytes(self, samples: int = 5) -> int:
-        return size_of(self.root)
+        """O(n) the first time, and then O(1)."""
+        if self._size is None:
+            self._size = size_of(self.root)
+        return self._size
 
     def rdb_fields(self) -> Iterator[Sequence[Field]]:
         yield [compact(self.root)]
@@ -84,20 +154,8 @@ class Document(ModuleValue):
         return [[b"JSON.SET", key, b"$", compact(self.root)]]
 
 
-def size_of(node: Node) -> int:
-    """The bytes that the real module needs for a node that it has just parsed. O(n)."""
-    if isinstance(node, str):
-        return 8 + len(node.encode())
-    if isinstance(node, float):
-        return 24
-    if isinstance(node, int):
-        return 8 if node in _STATIC_INTEGERS else 12 if node in _SHORT_INTEGERS else 24
-    if not node:
-        return 8
-    capacity = max(4, 1 << (len(node) - 1).bit_length())
-    if isinstance(node, list):
-        return 24 + 8 * capacity + sum(map(size_of, node))
-    return 24 + 24 * capacity + sum(len(name.encode()) + size_of(each) for name, each in node.items())
+def _member_size(name: str, node: Node) -> int:
+    return 0 if node is REMOVED else len(name.encode()) + size_of(node)
 
 
 class Reader:

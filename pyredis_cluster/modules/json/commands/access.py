@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Container
 from typing import Any, TypeVar
 
@@ -9,6 +10,7 @@ from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.modules.json.budget import Budget
 from pyredis_cluster.modules.json.nodes import TYPE_NAMES
 from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Location, Path
@@ -91,6 +93,11 @@ def check_depth(locations: list[Location], node: Node) -> None:
         raise _TOO_DEEP
 
 
+def budget_of(call: Call) -> Budget:
+    """The budget for a request. What a primary or the AOF has run is never refused."""
+    return Budget(is_limited=not call.session.obeys)
+
+
 def _as_document(value: Value | None) -> Document | None:
     if value is None or type(value) is Document:
         return value
@@ -130,21 +137,30 @@ def update_each(
     argv: list[bytes],
     path: Path,
     kinds: Container[type],
-    update: Callable[[Any], tuple[Node, _T]],
+    update: Callable[[Document, Any], tuple[Node, _T]],
+    added_bytes: int = 0,
 ) -> list[_T | None]:
     """Update the selected nodes of these types, and publish the command's name as the event.
 
     `update` returns the new node, which may be the old one after a change, and a result. Returns the results,
     with None for each node of another type. With a JSONPath, an empty list as a result means no change.
+    `added_bytes` is what each update stores.
     """
-    document = existing(call, argv[1])
+    document, budget = existing(call, argv[1]), budget_of(call)
+    matches = path.matches(document.root, budget)
+    if added_bytes and len(matches) > 1:
+        # The n-th update of a node may copy it, with all that the earlier ones have added.
+        updated = [match for match in matches if type(match[1]) in kinds]
+        times = Counter(location for location, _ in updated).values()
+        budget.spend_bytes(added_bytes * sum(count * (count + 1) // 2 for count in times))
+        budget.spend_on(node for _, node in updated if type(node) is str)
     results: list[_T | None] = []
     is_changed = False
     try:
-        for location, selected in path.matches(document.root):
+        for location, selected in matches:
             result = None
             if type(selected) in kinds:
-                node, result = update(_current(document, location, kinds))
+                node, result = update(document, _current(document, location, kinds))
                 document.put(location, node)
                 is_changed |= result != [] or path.is_legacy
             results.append(result)

@@ -9,6 +9,7 @@ from pyredis_cluster.execution.declarations.command import DENYOOM, READONLY, WR
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.json.commands.access import (
     all_or_last,
+    budget_of,
     check_depth,
     existing,
     for_reading,
@@ -24,9 +25,10 @@ from pyredis_cluster.modules.json.commands.access import (
 )
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.commands.formats import expanded, format_in
-from pyredis_cluster.modules.json.nodes import are_equal, copied
+from pyredis_cluster.modules.json.nodes import are_equal, copied, size_of
 from pyredis_cluster.modules.json.paths import Path
 from pyredis_cluster.modules.json.text import compact
+from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import Reply
@@ -61,17 +63,18 @@ def _insert(
 ) -> tuple[Path, list[int | None]]:
     """Insert values before `index`, or at the end. Returns the path and the new lengths."""
 
-    def update(array: list[Node]) -> tuple[Node, int]:
+    def update(document: Document, array: list[Node]) -> tuple[Node, int]:
         position = len(array) if index is None else index
         if abs(position) > len(array):
             raise _OUT_OF_BOUNDS
-        array[position:position] = map(copied, nodes)
+        document.splice(array, slice(position, position), list(map(copied, nodes)))
         return array, len(array)
 
     nodes = [node_in(word) for word in words]
     document, path = existing(call, argv[1]), path_in(argv)
-    check_depth([location for location, node in path.matches(document.root) if type(node) is list], nodes)
-    return path, update_each(call, argv, path, [list], update)
+    matches = path.matches(document.root, budget_of(call))
+    check_depth([location for location, node in matches if type(node) is list], nodes)
+    return path, update_each(call, argv, path, [list], update, size_of(nodes) if len(matches) > 1 else 0)
 
 
 @command("JSON.ARRPOP", WRITE, least=2)
@@ -81,8 +84,9 @@ def json_arrpop(call: Call, argv: list[bytes]) -> Reply:
     The removed elements as text; null for an empty array. An index outside an array means its nearest end.
     """
 
-    def update(array: list[Node]) -> tuple[Node, list[Node]]:
-        return array, [array.pop(max(-len(array), min(index, len(array) - 1)))] if array else []
+    def update(document: Document, array: list[Node]) -> tuple[Node, list[Node]]:
+        position = _clamped(index, array)
+        return array, document.splice(array, slice(position, position + 1))
 
     def described(removed: list[Node] | None) -> Reply:
         if not removed:
@@ -110,8 +114,10 @@ def json_arrtrim(call: Call, argv: list[bytes]) -> Reply:
     The new lengths. `stop` is the last element that is kept.
     """
 
-    def update(array: list[Node]) -> tuple[Node, int]:
-        array[:] = array[start : _clamped(stop, array) + 1]
+    def update(document: Document, array: list[Node]) -> tuple[Node, int]:
+        kept = range(len(array))[start : _clamped(stop, array) + 1]
+        document.splice(array, slice(kept.stop, None))
+        document.splice(array, slice(kept.start))
         return array, len(array)
 
     start, stop = index_in(argv[3]), index_in(argv[4])

@@ -10,6 +10,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json.budget import Budget, TooMuchWorkError
 from pyredis_cluster.modules.json.commands.access import (
     NO_KEY,
     for_reading,
@@ -21,11 +22,11 @@ from pyredis_cluster.modules.json.commands.access import (
 )
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.commands.formats import expanded, flattened, format_in
-from pyredis_cluster.modules.json.nodes import TYPE_NAMES
+from pyredis_cluster.modules.json.nodes import TYPE_NAMES, size_of
 from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Path
-from pyredis_cluster.modules.json.text import Layout, compact, laid_out
-from pyredis_cluster.modules.json.value import Document, size_of
+from pyredis_cluster.modules.json.text import Layout, compact, laid_out, layout_bytes
+from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
@@ -55,10 +56,17 @@ def json_get(call: Call, argv: list[bytes]) -> Reply:
     if (document := for_reading(call, argv[1])) is None:
         return None
     paths = _valid_paths(words) if len(words) > 1 else [path_in(words, 0)]
+    budget = Budget() if len(paths) > 1 or settings else None
     if reply_format != b"STRING":
-        return [[expanded(node, reply_format) for node in path.select(document.root)] for path in paths]
-    result = _selected(document, paths[0]) if len(words) < 2 else _by_path(document, paths)
-    return laid_out(result, Layout(**settings)) if settings else compact(result)
+        found = [path.select(document.root, budget) for path in paths]
+        return [[expanded(node, reply_format) for node in nodes] for nodes in found]
+    result = (
+        _selected(document, paths[0], budget=budget) if len(words) < 2 else _by_path(document, paths, budget)
+    )
+    if budget is None or not settings:
+        return compact(result)
+    budget.spend_bytes(layout_bytes(result, layout := Layout(**settings)))
+    return laid_out(result, layout)
 
 
 def _valid_paths(words: list[bytes]) -> list[Path]:
@@ -70,9 +78,14 @@ def _valid_paths(words: list[bytes]) -> list[Path]:
     return paths
 
 
-def _selected(document: Document, path: Path, describe: Callable[[Node], Any] | None = None) -> Any:
+def _selected(
+    document: Document,
+    path: Path,
+    describe: Callable[[Node], Any] | None = None,
+    budget: Budget | None = None,
+) -> Any:
     """All matches, or the first one of a legacy path, which must have one."""
-    nodes: list[Any] = path.select(document.root)
+    nodes: list[Any] = path.select(document.root, budget)
     if not path.is_legacy:
         return [*map(describe, nodes)] if describe else nodes
     if not nodes:
@@ -80,8 +93,8 @@ def _selected(document: Document, path: Path, describe: Callable[[Node], Any] | 
     return describe(nodes[0]) if describe else nodes[0]
 
 
-def _by_path(document: Document, paths: list[Path]) -> Node:
-    results: dict[str, Any] = {path.given: path.select(document.root) for path in paths}
+def _by_path(document: Document, paths: list[Path], budget: Budget | None) -> Node:
+    results: dict[str, Any] = {path.given: path.select(document.root, budget) for path in paths}
     if not all(path.is_legacy for path in paths):
         return results
     if absent := [given for given, nodes in results.items() if not nodes]:
@@ -97,10 +110,16 @@ def json_mget(call: Call, argv: list[bytes]) -> Reply:
     """
     text_in(argv[-1])
     replies: list[Reply] = []
+    budget, path = Budget(), None
     for key in argv[1:-1]:
         try:
-            document = for_reading(call, key)
-            replies.append(None if document is None else compact(_selected(document, path_in(argv, -1))))
+            if (document := for_reading(call, key)) is None:
+                replies.append(None)
+                continue
+            path = path or path_in(argv, -1)
+            replies.append(compact(_selected(document, path, budget=budget)))
+        except TooMuchWorkError:
+            raise
         except CommandError:
             replies.append(None)
     return replies
@@ -126,8 +145,8 @@ def json_type(call: Call, argv: list[bytes]) -> Reply:
     if (document := for_reading(call, argv[1])) is not None:
         try:
             reply = _selected(document, path_in(argv), lambda node: TYPE_NAMES[type(node)])
-        except CommandError:
-            if not is_legacy(argv):
+        except CommandError as error:
+            if not is_legacy(argv) or isinstance(error, TooMuchWorkError):
                 raise
     return [reply] if call.resp == 3 else reply
 
@@ -177,6 +196,8 @@ def _first_of_legacy(call: Call, argv: list[bytes]) -> list[Node]:
     document = for_reading(call, argv[1])
     try:
         return [] if document is None else path_in(argv).select(document.root)[:1]
+    except TooMuchWorkError:
+        raise
     except CommandError:
         return []
 

@@ -19,6 +19,7 @@ from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.nodes import NUMBERS
 from pyredis_cluster.modules.json.numbers import computed, power
 from pyredis_cluster.modules.json.text import compact
+from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
 
@@ -39,10 +40,12 @@ def compute(call: Call, argv: list[bytes]) -> Reply:
 
     The text of an array of the new numbers, or of the last one for a legacy path. In RESP3, always an array.
     """
+    operands: list[Any] = []  # It is parsed for the first match, since without one it may be anything.
 
-    def update(number: float) -> tuple[float, float]:
-        operand: Any = operand_in(argv[3])
-        if type(operand) not in NUMBERS:
+    def update(_: Document, number: float) -> tuple[float, float]:
+        if not operands:
+            operands.append(operand_in(argv[3]))
+        if type(operand := operands[0]) not in NUMBERS:
             raise _BAD_NUMBER
         if (result := computed(_OPERATIONS[argv[0].lower()], number, operand)) is None:
             raise _NOT_FINITE
@@ -63,7 +66,7 @@ def json_strappend(call: Call, argv: list[bytes]) -> Reply:
     The new lengths in bytes.
     """
 
-    def update(string: str) -> tuple[str, int]:
+    def update(_: Document, string: str) -> tuple[str, int]:
         if not isinstance(suffix := operand_in(argv[:4][-1]), str):
             found = compact(suffix)
             raise CommandError(b"WRONGTYPE wrong type of path value - expected string but found " + found)
@@ -71,7 +74,8 @@ def json_strappend(call: Call, argv: list[bytes]) -> Reply:
 
     existing(call, argv[1])
     path = path_in(argv[:-1])
-    return all_or_last(path, update_each(call, argv, path, [str], update), missing(path.text, "not a string"))
+    lengths = update_each(call, argv, path, [str], update, len(argv[:4][-1]))
+    return all_or_last(path, lengths, missing(path.text, "not a string"))
 
 
 @command("JSON.TOGGLE", WRITE | DENYOOM, least=3)
@@ -82,7 +86,7 @@ def json_toggle(call: Call, argv: list[bytes]) -> Reply:
     """
     existing(call, argv[1])
     path = path_in(argv)
-    results: list[Any] = update_each(call, argv, path, [bool], lambda value: (not value, not value))
+    results: list[Any] = update_each(call, argv, path, [bool], lambda _, value: (not value, not value))
     return (
         compact(all_or_last(path, results, missing(path.text, "not a bool"))) if path.is_legacy else results
     )

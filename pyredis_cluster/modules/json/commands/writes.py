@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json.budget import Budget
 from pyredis_cluster.modules.json.commands.access import (
+    budget_of,
     check_depth,
     existing,
     for_writing,
@@ -20,9 +21,9 @@ from pyredis_cluster.modules.json.commands.access import (
     touch,
 )
 from pyredis_cluster.modules.json.commands.declaring import command
-from pyredis_cluster.modules.json.nodes import NUMBERS, copied, merged, remove_member
+from pyredis_cluster.modules.json.nodes import NUMBERS, copied, size_of
 from pyredis_cluster.modules.json.paths import Location, Names, Path, follow
-from pyredis_cluster.modules.json.value import Document
+from pyredis_cluster.modules.json.value import REMOVED, Document
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import OK, Reply
 
@@ -49,12 +50,12 @@ def json_set(call: Call, argv: list[bytes]) -> Reply:
     if document is None:
         _create(call, argv, node)
     elif (path := path_in(argv)).steps:
-        if not _store(document, _targets(document, path, condition), node):
+        if not _store(document, _checked_targets(call, document, path, node, condition), node):
             return None
     elif condition == b"NX":
         return None
     else:
-        document.root = node
+        document.put((), node)
     report(call, key, b"json.set")
     return OK
 
@@ -80,10 +81,10 @@ def _create(call: Call, argv: list[bytes], node: Node) -> None:
     call.db.add(argv[1], Document(node))
 
 
-def _targets(document: Document, path: Path, condition: bytes = b"") -> list[Location]:
+def _targets(document: Document, path: Path, budget: Budget, condition: bytes = b"") -> list[Location]:
     """The locations that a path sets: those that exist, or else that of a new member of an object."""
     root = document.root
-    found = [location for location, _ in path.matches(root)]
+    found = [location for location, _ in path.matches(root, budget)]
     if condition == b"XX" or (found and condition != b"NX"):
         return found
     if not path.is_single:
@@ -93,25 +94,34 @@ def _targets(document: Document, path: Path, condition: bytes = b"") -> list[Loc
     *leading, last = path.steps
     if not isinstance(last, Names):
         raise _NO_SUCH_INDEX
-    return [(*location, *last.keys) for location, node in follow(leading, root, root) if type(node) is dict]
+    return [(*location, *last.keys) for location, each in follow(leading, root, budget) if type(each) is dict]
 
 
-def _store(
-    document: Document,
-    locations: list[Location],
-    node: Node,
-    merge: Callable[[Node, Node], Node] | None = None,
-) -> bool:
-    """Put a copy of `node` at each location, or `merge` it into an existing node. Returns whether any is set.
+def _check_copies(locations: list[Location], node: Node, budget: Budget) -> None:
+    """Refuse to put `node` too deep, or into too many places."""
+    check_depth(locations, node)
+    if len(locations) > 1:
+        budget.spend_bytes((len(locations) - 1) * size_of(node))
+
+
+def _checked_targets(
+    call: Call, document: Document, path: Path, node: Node, condition: bytes = b""
+) -> list[Location]:
+    locations = _targets(document, path, budget := budget_of(call), condition)
+    _check_copies(locations, node, budget)
+    return locations
+
+
+def _store(document: Document, locations: list[Location], node: Node, *, merges: bool = False) -> bool:
+    """Put a copy of `node` at each location, or merge it into an existing node. Returns whether any is set.
 
     Inner nodes go first, so that each location is still valid at its turn.
     """
-    check_depth(locations, node)
     is_changed = False
     for location in sorted(locations, key=len, reverse=True):
         with suppress(LookupError):  # An earlier part of JSON.MSET has removed the place.
-            if merge and document.has(location):
-                document.put(location, merge(document.at(location), node))
+            if merges and document.has(location):
+                document.put(location, document.merged(document.at(location), node))
             else:
                 document.put(location, copied(node))
             is_changed = True
@@ -127,15 +137,16 @@ def json_mset(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) % 3 != 1:
         raise wrong_arity("json.mset")
     changes: list[tuple[bytes, list[Location], Node, bool]] = []
+    budget = budget_of(call)
     for start in range(1, len(argv), 3):
         key = argv[start]
         locations: list[Location] = [()]
         if (document := for_writing(call, key)) is not None:
-            locations = _targets(document, path_in(argv, start + 1))
+            locations = _targets(document, path_in(argv, start + 1), budget)
         elif argv[start + 1] not in _ROOTS:
             raise _NOT_AT_ROOT
         node = node_in(argv[start + 2])
-        check_depth(locations, node)
+        _check_copies(locations, node, budget)
         is_new = document is None or not all(map(document.has, locations))
         changes.append((key, locations, node, is_new))
     for key, locations, node, is_new in changes:
@@ -159,7 +170,7 @@ def json_merge(call: Call, argv: list[bytes]) -> Reply:
     document, node = for_writing(call, key), node_in(argv[3])
     if document is None:
         _create(call, argv, node)
-    elif not _store(document, _targets(document, path_in(argv)), node, merged):
+    elif not _store(document, _checked_targets(call, document, path_in(argv), node), node, merges=True):
         return None
     report(call, key, b"json.merge")
     return OK
@@ -175,16 +186,19 @@ def json_del(call: Call, argv: list[bytes]) -> Reply:
     key = argv[1]
     if (document := for_writing(call, key)) is None:
         return 0
-    found = dict.fromkeys(location for location, _ in path_in(argv).matches(document.root))
+    found = dict.fromkeys(location for location, _ in path_in(argv).matches(document.root, budget_of(call)))
     outermost = [each for each in found if not any(each[:length] in found for length in range(len(each)))]
-    # Later elements of an array go first, so that the indexes of the others stay valid.
-    for location in sorted(outermost, key=lambda each: [-at if type(at) is int else at for at in each]):
-        if not location:
-            call.db.discard(key)
-        elif isinstance(last := location[-1], str):
-            remove_member(document.at(location[:-1]), last)
+    by_parent: dict[Location, list[Any]] = {}
+    for location in filter(None, outermost):
+        by_parent.setdefault(location[:-1], []).append(location[-1])
+    for parent, keys in [(document.at(location), keys) for location, keys in by_parent.items()]:
+        if isinstance(parent, dict):
+            document.change_members(parent, [(name, REMOVED) for name in sorted(keys)])
         else:
-            del document.at(location[:-1])[last]
+            for index in sorted(keys, reverse=True):  # So the other indexes stay valid.
+                document.splice(parent, slice(index, index + 1))
+    if () in found:
+        call.db.discard(key)
     if outermost:
         report(call, key, b"json.del")
     return len(outermost)
@@ -197,7 +211,7 @@ def json_clear(call: Call, argv: list[bytes]) -> Reply:
     Empties arrays and objects, and sets numbers to 0. Replies with the number of nodes that have changed.
     """
     document, count = existing(call, argv[1]), 0
-    matches = path_in(argv).matches(document.root)
+    matches = path_in(argv).matches(document.root, budget_of(call))
     for location in [at for at, node in matches if node and type(node) in (dict, list, *NUMBERS)]:
         with suppress(LookupError):  # An ancestor was cleared before.
             node = document.at(location)
