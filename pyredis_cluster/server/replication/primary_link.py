@@ -53,6 +53,8 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._connection: OutgoingConnection | None = None
         self.stream: PrimaryStream | None = None
         """Applies the stream; None while the link is down."""
+        self._beginning = b""
+        """The beginning of the stream, if it came with the end of the sync and was not applied yet."""
         self._session_id = 0
         self._is_carrying_out = False
         self._is_stopped = False
@@ -91,6 +93,8 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         if stream is None:
             self._server.work(self._received, (data,))
             return
+        if self._beginning:  # uvloop may read again before it calls `_go_on`.
+            data, self._beginning = self._beginning + data, b""
         try:
             stream.feed(data)
             self._side.last_io_s = state.now_ms // 1000
@@ -272,14 +276,15 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         if not self._session_id:
             self._session_id = state.new_session_id()
         self.stream = PrimaryStream(self._server, self._connection, position, self._session_id, self)
+        self._beginning = effect.data
         self._connection.hold(False)
         if effect.data:
-            self._server.loop.call_soon(self._go_on, self.stream, effect.data)
+            self._server.loop.call_soon(self._go_on)
 
-    def _go_on(self, stream: PrimaryStream, data: bytes) -> None:
-        """Apply the beginning of the stream, which was received together with the end of the handshake."""
-        if stream is self.stream and self._connection is not None:
-            self.received(self._connection, data)
+    def _go_on(self) -> None:
+        """Apply the beginning of the stream, unless more data has arrived meanwhile."""
+        if self._beginning and self.stream is not None and self._connection is not None:
+            self.received(self._connection, b"")
 
     def _end(self) -> None:
         stream, self.stream = self.stream, None
