@@ -20,7 +20,7 @@ import hiredis
 
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.taken_ports import listening_sockets, open_files
+from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
 from pyredis_cluster.cli.up.login import Login, login_for
 from pyredis_cluster.cli.up.options import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.command_stream import encode_requests
@@ -71,7 +71,7 @@ def _client_ports(process_ids: Iterable[int]) -> list[int]:
     sockets: set[str] = set()
     for process_id in process_ids:
         with contextlib.suppress(OSError):
-            sockets.update(os.readlink(path) for path in open_files(Path(f"/proc/{process_id}")))
+            sockets |= open_targets(Path(f"/proc/{process_id}"))
     ports = {port for inode, port in listening_sockets() if f"socket:[{inode}]" in sockets}
     return sorted(port for port in ports if port - BUS_PORT_OFFSET not in ports)
 

@@ -115,7 +115,7 @@ def _processes_with(inodes: set[str]) -> Iterator[Owner]:
             continue
         # The files of other users' processes cannot be listed, and a process may end meanwhile.
         with contextlib.suppress(OSError):
-            if any(os.readlink(each) in wanted for each in open_files(process)):
+            if wanted & open_targets(process):
                 yield Owner(int(process.name), _name_of(process))
 
 
@@ -124,6 +124,15 @@ def open_files(process: Path) -> Iterator[str]:
     with os.scandir(process / "fd") as files:
         for file in files:
             yield file.path
+
+
+def open_targets(process: Path) -> set[str]:
+    """What a process has open: paths, and names like `socket:[inode]`. Raises OSError."""
+    targets = set()
+    for path in open_files(process):
+        with contextlib.suppress(FileNotFoundError):  # The file was closed after it had been listed.
+            targets.add(os.readlink(path))
+    return targets
 
 
 def _name_of(process: Path) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import socket
 import subprocess
 import sys
 import time
@@ -11,7 +13,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from pyredis_cluster.cli import health
+from pyredis_cluster.cli import health, taken_ports
 from tests.support.ports import free_port, release_port
 
 pytestmark = [
@@ -73,6 +75,20 @@ def test_healthy_when_ready(
                     assert capsys.readouterr().out == f"port {port}: the cluster is down\n"
         finally:
             process.terminate()
+
+
+def test_a_file_that_is_closed_meanwhile_hides_no_port(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """A node closes its old nodes.conf whenever it has saved a new one."""
+    listed = taken_ports.open_files
+    monkeypatch.setattr(taken_ports, "open_files", lambda process: [f"{process}/fd/999999", *listed(process)])
+    monkeypatch.setattr(health, "_problem", lambda port, access: "")
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        assert health.check({os.getpid(): []}) == 0
+        assert str(port) in capsys.readouterr().out
+        assert taken_ports.owner_of(port).pid == os.getpid()
 
 
 def family_of(process_id: int) -> dict[int, list[str]]:
