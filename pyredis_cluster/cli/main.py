@@ -12,6 +12,7 @@ import functools
 import gc
 import io
 import os
+import signal
 import sys
 from collections.abc import Callable, Sequence
 from typing import ParamSpec
@@ -51,6 +52,7 @@ def _reports_write_errors(run: Callable[_P, int]) -> Callable[_P, int]:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the program with `arguments`, or with those of `sys.argv`. Returns the exit code."""
     _open_standard_streams()
+    _keep_exit_codes()
     program, *given = sys.argv
     words = list(given if arguments is None else arguments)
     try:
@@ -90,10 +92,17 @@ def _open_standard_streams() -> None:
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
+def _keep_exit_codes() -> None:
+    """Stop ignoring SIGCHLD, if the parent did. The system would discard the exit codes of our children."""
+    if sys.platform != "win32" and signal.getsignal(signal.SIGCHLD) is signal.SIG_IGN:
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+
+
 @_reports_write_errors
 def sentinel_main() -> int:
     """Run `pyredis-sentinel`, which is the same as `pyredis-cluster --sentinel`. Returns the exit code."""
     _open_standard_streams()
+    _keep_exit_codes()
     from pyredis_cluster.cli.redis_server import run_redis_server
 
     return run_redis_server(sys.argv[1:], "pyredis-sentinel")

@@ -9,6 +9,7 @@ import signal
 import socket
 import sys
 import textwrap
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -129,6 +130,16 @@ def test_the_nodes_serve_until_the_command_has_handled_a_signal(
 def test_a_cmd_file_is_found(tmp_path: Path) -> None:
     (tmp_path / "suite.cmd").write_text("@echo %1 %REDIS_HOST%\n@exit /b 5\n")
     assert run(OURS, "run", "--standalone", "--", "suite", "on", directory=tmp_path) == (5, "on 127.0.0.1\n")
+
+
+@posix
+@pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
+def test_the_exit_code_is_kept_if_the_parent_ignores_sigchld(tmp_path: Path, way: tuple[str, ...]) -> None:
+    parent = (
+        "import os, signal as s, sys; s.signal(s.SIGCHLD, s.SIG_IGN); os.execv(sys.argv[1], sys.argv[1:])"
+    )
+    program = replace(OURS, argv=(sys.executable, "-c", parent, *OURS.argv))
+    assert run(program, "run", "--standalone", *way, *python("exit(3)"), directory=tmp_path) == (3, "")
 
 
 @posix
