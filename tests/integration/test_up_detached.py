@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -104,6 +105,47 @@ def test_down_signals_nobody_after_a_crash(call: Call, tmp_path: Path) -> None:
     assert stranger.returncode == 0
     assert call(*DETACH, "--standalone", "--name", "old").stderr == ""
     assert call("down", "old").returncode == 0
+
+
+@pytest.mark.parametrize("loss", ["log", "ready.json", "running", "emptied", "home"])
+def test_down_ends_a_cluster_whose_files_were_lost(call: Call, tmp_path: Path, loss: str) -> None:
+    options = (*DETACH, "--standalone", "--name", "lost", "--json")
+    first = call(*options).stdout
+    home = Home.of("lost")
+    pid = home.find().pid
+    try:
+        if loss == "emptied":
+            for name in ("log", "ready.json", "options"):
+                (home.path / name).write_bytes(b"")
+            wait_until(lambda: home.find() and home.options.read_bytes())
+            assert call(*options).stdout == first
+        elif sys.platform == "win32" and loss != "ready.json":
+            pytest.skip("Windows deletes no open files")
+        elif loss == "home":
+            shutil.rmtree(tmp_path / "home", ignore_errors=True)
+        else:
+            (home.path / loss).unlink()
+        done = call("down", "lost")
+        assert (done.returncode, done.stdout) == (0, "The cluster has ended.\n"), done.stderr
+    finally:
+        if is_left := listens(json.loads(first)["nodes"][0]["port"]):
+            os.kill(pid, KILL)
+    assert not is_left
+
+
+@pytest.mark.skipif(os.name != "posix", reason="needs SIGSTOP")
+def test_down_names_a_stopped_process_whose_lock_was_lost(call: Call) -> None:
+    [node] = json.loads(call(*DETACH, "--standalone", "--name", "lost", "--json").stdout)["nodes"]
+    home = Home.of("lost")
+    pid = home.find().pid
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        (home.path / "running").unlink()
+        done = call("down", "lost")
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    assert (done.returncode, f"(pid {pid})" in done.stderr) == (1, True)
+    wait_until(lambda: not listens(node["port"]))
 
 
 def test_down_does_not_lose_data_that_cannot_be_saved(call: Call, tmp_path: Path) -> None:

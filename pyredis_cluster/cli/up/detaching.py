@@ -84,6 +84,13 @@ def down(name: str) -> int:
     Raises UpError.
     """
     home = Home.of(name)
+    home.wait_until_restored()
+    if (cluster := home.unlocked()) is not None:
+        home.stop.touch()
+        raise UpError(
+            f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not react. It"
+            f" ends when it goes on. If it no longer exists, delete {home.path}."
+        )
     if not home.is_occupied():
         others = [
             f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in all_detached()
@@ -92,11 +99,12 @@ def down(name: str) -> int:
         complain("\n".join([f"No cluster {which} is running." + (" These are:" if others else ""), *others]))
         return 0
     with home.turn():
-        cluster, printed = home.find(), home.log.stat().st_size
+        cluster, printed = home.find(), len(_log(home))
         home.goes_on.unlink(missing_ok=True)
         home.stop.touch()
         end_s = time.monotonic() + _ANSWER_S
-        while home.is_occupied():
+        # A cluster that had lost its lock to this one takes it back, and publishes its own process id.
+        while home.is_occupied() and (cluster is None or home.find() in (cluster, None)):
             if home.goes_on.exists():
                 raise UpError(
                     f"{_output(home, printed)}\nHere `{down_command(name)}` takes the place of Ctrl-C."
@@ -121,4 +129,11 @@ def _sentence(cluster: Detached) -> str:
 
 def _output(home: Home, start: int = 0) -> str:
     """What the process of the cluster has printed, from the byte `start` on."""
-    return home.log.read_bytes()[start:].decode(errors="replace").strip()
+    return _log(home)[start:].decode(errors="replace").strip()
+
+
+def _log(home: Home) -> bytes:
+    try:
+        return home.log.read_bytes()
+    except FileNotFoundError:
+        return b""

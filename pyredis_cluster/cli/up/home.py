@@ -2,7 +2,8 @@
 
 No process id is trusted and no signal is sent. The cluster's process holds the lock `running`, which the
 system frees however that process ends. It looks for the file `stop`, which `down` creates. The lock `turn`
-lets only one program at a time start or end the cluster.
+lets only one program at a time start or end the cluster. While the cluster runs, it restores those of its
+files that are deleted or damaged.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
 HOME_VARIABLE: Final = "PYREDIS_CLUSTER_HOME"
 POLL_S: Final = 0.05
+_RESTORING_S: Final = 1.0
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
 
 
@@ -58,6 +60,11 @@ class Home:
         self.goes_on = path / "goes-on"
         """Tells that it has not ended, because a node cannot save its data."""
         self._ready = path / "ready.json"
+        self._running = path / "running"
+        self._held: tuple[SystemLockedFile, os.stat_result] | None = None
+        """In the cluster's own process: its lock, and the identity of the locked file."""
+        self._contents: dict[Path, bytes] = {}
+        """In the cluster's own process: the files that `restore` keeps."""
 
     @classmethod
     def of(cls, name: str) -> Home:
@@ -81,11 +88,44 @@ class Home:
     @contextlib.contextmanager
     def occupied(self) -> Iterator[None]:
         """Mark the cluster as running during the block. This is for its own process."""
-        with contextlib.closing(self._wait_for_lock("running")):
-            try:
-                yield
-            finally:
+        self._held = self._wait_for_lock("running"), self._running.stat()
+        with contextlib.suppress(FileNotFoundError):
+            self._contents[self.options] = self.options.read_bytes()
+        try:
+            yield
+        finally:
+            if self._is_own():
                 self.clear()
+            self._held[0].close()
+
+    def _is_own(self) -> bool:
+        try:
+            return self._held is not None and os.path.samestat(self._held[1], self._running.stat())
+        except FileNotFoundError:
+            return False
+
+    def restore(self) -> bool:
+        """Restore the lock and the files of the cluster. This is for its own process, within `occupied`.
+
+        Returns False if another cluster has been started in its place.
+        """
+        assert self._held is not None
+        if not self._is_own():
+            self.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if (lock := self._lock("running")) is None:
+                return False
+            self._held[0].close()
+            self._held = lock, self._running.stat()
+        for path, content in self._contents.items():
+            if not path.exists() or path.read_bytes() != content:
+                write_privately(str(path), content.decode(errors="surrogateescape"))
+        return True
+
+    def wait_until_restored(self) -> None:
+        """If the lock file is missing, give a cluster that may be running the time to restore it."""
+        end_s = time.monotonic() + _RESTORING_S
+        while not self._running.exists() and time.monotonic() < end_s:
+            time.sleep(POLL_S)
 
     def _wait_for_lock(self, name: str) -> SystemLockedFile:
         while (lock := self._lock(name)) is None:
@@ -100,7 +140,7 @@ class Home:
 
     def is_occupied(self) -> bool:
         """Whether the process of the cluster exists."""
-        if not self.path.is_dir():
+        if not self._running.exists():
             return False
         lock = self._lock("running")
         if lock is not None:
@@ -115,13 +155,22 @@ class Home:
 
     def publish(self, cluster: Detached) -> None:
         """Tell other programs that the cluster is ready."""
-        write_privately(str(self._ready), json.dumps(asdict(cluster)))
+        text = json.dumps(asdict(cluster))
+        self._contents[self._ready] = text.encode()
+        write_privately(str(self._ready), text)
 
     def find(self) -> Detached | None:
         """The cluster, if it runs and has become ready."""
+        return self._published() if self.is_occupied() else None
+
+    def unlocked(self) -> Detached | None:
+        """The cluster, if its lock file was deleted, so that nobody can tell whether it still runs."""
+        return None if self._running.exists() else self._published()
+
+    def _published(self) -> Detached | None:
         try:
-            return Detached(**json.loads(self._ready.read_bytes())) if self.is_occupied() else None
-        except FileNotFoundError:
+            return Detached(**json.loads(self._ready.read_bytes()))
+        except (FileNotFoundError, ValueError, TypeError):
             return None
 
 

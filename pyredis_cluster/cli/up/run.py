@@ -90,11 +90,17 @@ def bring_up_detached(wanted: Wanted, name: str) -> int:
 
 
 async def _obey_down(home: Home, fleet: Fleet, received: Callable[[str], None]) -> None:
-    """Treat each request of `down` as SIGTERM, and tell `down` if the nodes go on."""
+    """Treat each request of `down` as SIGTERM, tell `down` if the nodes go on, and restore lost files."""
     is_told = False
     while True:
         await asyncio.sleep(2 * POLL_S)
         with contextlib.suppress(OSError):
+            if not home.restore():
+                continue
+            if not home.log.exists():
+                with home.log.open("ab") as log:
+                    os.dup2(log.fileno(), 1)
+                    os.dup2(log.fileno(), 2)
             if home.stop.exists():
                 home.stop.unlink()
                 received("SIGTERM")
