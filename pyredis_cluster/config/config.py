@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 from pyredis_cluster.config.announcing import AnnounceRule
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES, LOCATE_DATA, directives_of, names_in_files, names_of
+from pyredis_cluster.config.errors import SourceLine
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.specials import OutputLimit, SavePoint
 from pyredis_cluster.module_finder import chosen_modules, shipped_with
@@ -90,6 +91,8 @@ class Config:
         self._values: dict[str, Any] = {name: entry.default for name, entry in DIRECTIVES.items()}
         self._values["dir"] = directory
         self._told: set[str] = set()
+        self.origins: dict[str, SourceLine] = {}
+        """For each directive that was loaded, the last line that has set it."""
         self.version: Version = DEFAULT
         """The version that this server emulates (`redis-version` or `valkey-version`)."""
         self._change_directory = change_directory

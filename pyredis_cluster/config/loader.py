@@ -296,6 +296,7 @@ class _Loader:
                 if len(values) not in _VALUE_COUNTS_OF_6_2[directive.name]:
                     raise BadValue(BAD_DIRECTIVE)
             self._set(directive, words[1:])
+            self._config.origins[directive.name] = line
             if directive.sensitive:
                 self._warn_of_odd_characters(words, line)
 

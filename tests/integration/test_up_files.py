@@ -75,7 +75,7 @@ def test_the_lines_of_one_server_are_left_out(tmp_path, shape):
             ("--processes",),
             ["cannot replicate", "unknown"],
         ),
-        ("cluster-announce-ip 127.0.0.9", (), ["is not ready", "127.0.0.9:"]),
+        ("cluster-announce-ip 127.0.0.9", (), ["127.0.0.9:", "redis.conf, line 1: cluster-announce-ip"]),
     ],
 )
 def test_the_cause_is_named_long_before_the_time_is_over(tmp_path, line, mode, causes):

@@ -16,6 +16,7 @@ from pyredis_cluster.cli.up.options import (
     NodePlan,
     UpOptions,
     Wanted,
+    foreign_addresses,
     has_secrets,
     node_config,
     plan,
@@ -248,6 +249,8 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
         if remembered(options.directory) is not None:
             remedy = f"The nodes in {options.directory} need the ports of their last start."
         return f"{describe_taken(missing, bus_ports, options.host)}\nNothing was started. {remedy}"
+    if "not ready" in failure or "become ready" in failure:
+        failure = "\n".join([failure, *foreign_addresses(options)])
     if options.directory is not None:
         failure += f"\nThe logs are in {directory}/<port>/."
     return failure

@@ -15,7 +15,7 @@ from pyredis_cluster.cli.up.shape import LastStart, Shape, UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
-from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, load_text
+from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, SourceLine, load_text
 from pyredis_cluster.config.plain_text import as_utf8, odd_option
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.tls.certificates import certificates_in
@@ -544,9 +544,24 @@ def announce_rules(options: UpOptions) -> str:
 def _explained(error: ConfigFileError) -> str:
     if error.line is None:
         return error.reason
-    text = error.line.text.decode("utf-8", "replace")
     reason = f"{error.reason}. {error.hint}" if error.hint else error.reason
-    if error.line.source == "the command line":
-        return f"--{text}: {reason}"
-    source = error.line.source.removeprefix("file ")
-    return f"{source}, line {error.line.number}: {text}: {reason}"
+    return f"{_named(error.line)}: {reason}"
+
+
+def _named(line: SourceLine) -> str:
+    text = line.text.decode("utf-8", "replace")
+    if line.source == "the command line":
+        return f"--{text}"
+    return f"{line.source.removeprefix('file ')}, line {line.number}: {text}"
+
+
+def foreign_addresses(options: UpOptions) -> list[str]:
+    """A note for each line that gives the nodes another address than their own. Raises UpError."""
+    config = shared_config(options)
+    names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")
+    return [
+        f"{_named(config.origins[name])}: all nodes use this address for each other, but they listen on"
+        f' {options.host}. Remove it, or give --{name} "".'
+        for name in names
+        if name in config.origins and config.text(name) not in ("", options.host)
+    ]
