@@ -63,19 +63,30 @@ class BufferCron:
         self._measured: dict[Session, int] = {}
         """The memory of each client in bytes when it was last measured, except replicas."""
         self._measured_bytes = 0
+        self._growing: set[Session] = set()
+        """The clients that may hold an unfinished request or unsent output."""
 
     def client_bytes(self) -> int:
-        """The memory of all connections except replicas. O(1).
+        """The memory of all connections except replicas. O(clients that hold input or output).
 
-        As in Redis, the figure of a client may be a second old, and a new client may be missing for as long.
+        The figure of another client may be a second old, and a new client may be missing for as long.
         """
-        for session in islice(reversed(self._server.sessions.values()), _MEASURED_ON_DEMAND):
+        newest = islice(reversed(self._server.sessions.values()), _MEASURED_ON_DEMAND)
+        for session in self._growing.union(newest):
             self._measure(session)
         return self._measured_bytes
+
+    def grew(self, session: Session, size: int) -> None:
+        """Note that a client holds up to `size` more bytes of input or output, for `maxmemory`."""
+        if session.id in self._server.sessions:
+            self._growing.add(session)
+        if self._server.maxmemory:
+            self._server.eviction.clients_grew(size)
 
     def forget(self, session: Session) -> None:
         """Stop counting the memory of a client that has left."""
         self._measured_bytes -= self._measured.pop(session, 0)
+        self._growing.discard(session)
 
     def _measure(self, session: Session) -> ClientMemory:
         memory = client_memory(session)
@@ -83,6 +94,8 @@ class BufferCron:
         if session.id in self._server.sessions and not session.gate & GATE_REPLICA:
             self._measured[session] = memory.total
             self._measured_bytes += memory.total
+            if memory.query or memory.output:
+                self._growing.add(session)
         return memory
 
     def run(self, now_ms: int) -> None:

@@ -105,6 +105,12 @@ class Eviction:
             self._measure_others()
             self._set_alarm()
 
+    def clients_grew(self, size: int) -> None:
+        """Count up to `size` more bytes of clients at once. They are measured before a key is evicted."""
+        self._other_bytes += size
+        self._measured_ms = 0
+        self._set_alarm()
+
     def _measure_others(self) -> None:
         replication = replication_memory(self._server)
         self._other_bytes = client_bytes(self._server) + replication.buffers - replication.uncounted

@@ -184,7 +184,7 @@ def _overhead(database: Database) -> DatabaseOverhead:
 
 
 def client_bytes(server: ServerState) -> int:
-    """The memory of all connections with their buffers, except replicas. O(1)."""
+    """The memory of all connections with their buffers, except replicas."""
     return server.buffer_cron.client_bytes()
 
 

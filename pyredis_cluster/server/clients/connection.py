@@ -160,6 +160,7 @@ class ClientConnection(asyncio.Protocol):
         out = session.out
         if not out:
             self._unanswered_bytes += len(data)
+            state.buffer_cron.grew(session, len(data))
             if self._unanswered_bytes > self._server.clients.query_limit_bytes:
                 self._check_query_limit(session, data)
         elif self._is_writable and (state.delays_output is None or not state.delays_output(session)):
@@ -320,6 +321,7 @@ class ClientConnection(asyncio.Protocol):
         session.buffers.note_output(waiting)
         if waiting < _CHECK_OUTPUT_BYTES:
             return True
+        self._state.buffer_cron.grew(session, len(wire))
         # Put `wire` back into the session's output during the limit check. If the check closes the client,
         # the log line then shows the full size of the unsent output.
         session.out.append(wire)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from typing import Any
 
@@ -92,3 +93,29 @@ class TestClientEviction:
             assert await client.call("CONFIG", "SET", "maxmemory-clients", "0") == b"+OK\r\n"
             assert server.state.client_eviction is None
             assert server.state.gate == 0
+
+
+class TestKeysGiveWayToBuffers:
+    """`maxmemory` counts the buffers of all clients at once, not only after the next periodic task."""
+
+    @pytest.mark.parametrize("buffer", ["input", "output", "none"])
+    async def test_of_an_old_client(self, buffer: str) -> None:
+        async with contextlib.AsyncExitStack() as stack:
+            server = await stack.enter_async_context(serving(maxmemory="5mb", maxmemory_policy="allkeys-lru"))
+            server.pause_cron(True)
+            old, *_, newest = [await stack.enter_async_context(peer(server)) for _ in range(12)]
+            await newest.call("SET", "key", "x" * 100_000)
+            statistics = server.state.statistics
+            if buffer == "input":
+                old.send(b"*9000\r\n" + b"$1000\r\n%b\r\n" % (b"x" * 1000) * 6000)
+                await until(lambda: statistics.net_input_bytes > 6_000_000)
+            elif buffer == "output":
+                old.writer.transport.pause_reading()
+                old.send(encode(["MGET", *["key"] * 10]) * 40)
+                await until(
+                    lambda: statistics.net_output_bytes > 30_000_000 or not server.state.keyspace.key_count()
+                )
+            else:
+                for _ in range(30):
+                    await old.call("SET", "other", "x" * 300_000)
+            assert await newest.call("EXISTS", "key") == b":%d\r\n" % (buffer == "none")
