@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
@@ -56,6 +57,12 @@ class Call:
     def propagate_to_replicas(self) -> None:
         """Propagate this request to replicas but not to the AOF, although it has changed no data."""
         self.server.propagation.force(only_replicas=True)
+
+    def with_errors(self, argv: list[bytes], replies: list[Reply]) -> list[Reply]:
+        """Count the errors among the elements of a reply, and return `replies`. The call fails only once."""
+        for number, error in enumerate(each for each in replies if isinstance(each, CommandError)):
+            self.server.count_error(self.server.table.find(argv), error, is_further=number > 0)
+        return replies
 
     def signal_ready(self, key: bytes) -> None:
         """Let clients that wait for `key` try again after this command, although the key is not new."""

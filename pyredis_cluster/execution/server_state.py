@@ -517,9 +517,14 @@ class ServerState:
             self.latency.note(event, elapsed_ns // 1_000_000)
         self.slowlog.note(session, argv, elapsed_ns)
 
-    def count_error(self, entry: Entry | None, error: CommandError, *, is_custom: bool = False) -> None:
-        """Count the error reply of a command that has run. `is_custom`: a script has made up the error."""
-        if entry is not None:
+    def count_error(
+        self, entry: Entry | None, error: CommandError, *, is_custom: bool = False, is_further: bool = False
+    ) -> None:
+        """Count the error reply of a command that has run.
+
+        `is_custom`: a script has made up the error. `is_further`: the same reply had another error before.
+        """
+        if entry is not None and not is_further:
             entry.failed_calls += 1
         self._count_error_code(entry, error, is_custom=is_custom)
 

@@ -15,7 +15,7 @@ from pyredis_cluster.modules.json.nodes import TYPE_NAMES
 from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Location, Path
 from pyredis_cluster.modules.json.syntax import MAX_DEPTH
-from pyredis_cluster.modules.json.text import depth_of, parse
+from pyredis_cluster.modules.json.text import compact, depth_of, parse
 from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
@@ -164,6 +164,10 @@ def update_each(
                 document.put(location, node)
                 is_changed |= result != [] or path.is_legacy
             results.append(result)
+    except CommandError:
+        if is_changed:  # The request would fail on a replica, too.
+            call.propagate(b"JSON.SET", argv[1], b"$", compact(document.root))
+        raise
     finally:
         if is_changed:
             report(call, argv[1], argv[0].lower())

@@ -98,22 +98,22 @@ def _added(bloom: Bloom, item: bytes) -> Reply:
         return _CANNOT_GROW
 
 
-def _add_all(call: Call, key: bytes, bloom: Bloom, items: list[bytes]) -> Reply:
+def _add_all(call: Call, argv: list[bytes], bloom: Bloom, items: list[bytes]) -> Reply:
     """The reply ends at the first item for which the filter is full."""
     replies = []
     for item in items:
         replies.append(_added(bloom, item))
         if replies[-1] is _FULL:
             break
-    changed(call, key)
-    return replies
+    changed(call, argv[1])
+    return call.with_errors(argv, replies)
 
 
 @command("BF.ADD", WRITE | DENYOOM, 3, 3)
 def bf_add(call: Call, argv: list[bytes]) -> Reply:
     """BF.ADD key item
 
-    Whether the item is new.
+    Whether the item is new. As in the real module, it is propagated even if the filter is full.
     """
     _, key, item = argv
     bloom = call.db.write(key, Bloom)
@@ -126,7 +126,9 @@ def bf_add(call: Call, argv: list[bytes]) -> Reply:
 def bf_madd(call: Call, argv: list[bytes]) -> Reply:
     """BF.MADD key item [item ...]"""
     key = argv[1]
-    return _add_all(call, key, call.db.write(key, Bloom) or _new(call, key, _Options.default(call)), argv[2:])
+    return _add_all(
+        call, argv, call.db.write(key, Bloom) or _new(call, key, _Options.default(call)), argv[2:]
+    )
 
 
 @command("BF.INSERT", WRITE | DENYOOM, 4)
@@ -156,7 +158,7 @@ def bf_insert(call: Call, argv: list[bytes]) -> Reply:
     bloom = call.db.write(key, Bloom)
     if bloom is None and not may_create:
         raise NOT_FOUND
-    return _add_all(call, key, bloom or _new(call, key, options), words)
+    return _add_all(call, argv, bloom or _new(call, key, options), words)
 
 
 @command("BF.EXISTS", READONLY | FAST, 3, 3)

@@ -78,7 +78,7 @@ def cms_incrby(call: Call, argv: list[bytes]) -> Reply:
         raise CommandError("CMS: Number cannot be negative")
     counts = list(map(sketch.add, argv[2::2], increments))
     call.keyspace.dirty += 1  # Not `changed`: in the real module, WATCH does not notice this command.
-    return [_OVERFLOW if count == MAX_COUNTER else count for count in counts]
+    return call.with_errors(argv, [_OVERFLOW if count == MAX_COUNTER else count for count in counts])
 
 
 @command("CMS.QUERY", READONLY, 3)

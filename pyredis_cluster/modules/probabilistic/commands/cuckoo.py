@@ -118,6 +118,7 @@ def cf_add(call: Call, argv: list[bytes]) -> Reply:
     """
     [result] = _add_all(call, argv, argv[2:], call.server.config.of_module(CF_SIZE))
     if result == _NO_ROOM:
+        call.propagate_nothing()
         raise CommandError("Filter is full")
     return TRUE if result else FALSE
 

@@ -61,23 +61,23 @@ def _shown(item: bytes | None) -> bytes | None:
     return item and item.partition(b"\0")[0]
 
 
-def _add_all(call: Call, key: bytes, pairs: Iterable[tuple[bytes, int | None]]) -> Reply:
+def _add_all(call: Call, argv: list[bytes], pairs: Iterable[tuple[bytes, int | None]]) -> Reply:
     """For each item the one that it has pushed out, or null. The reply ends at a bad increment."""
-    top = existing(call.db.write(key, TopK), _NO_KEY)
+    top = existing(call.db.write(argv[1], TopK), _NO_KEY)
     replies: list[Reply] = []
     for item, increment in pairs:
         if increment is None or not 0 <= increment <= _MAX_INCREMENT:
             replies.append(_BAD_INCREMENT)
             break
         replies.append(_shown(top.add(item, increment)))
-    changed(call, key)
-    return replies
+    changed(call, argv[1])
+    return call.with_errors(argv, replies)
 
 
 @command("TOPK.ADD", WRITE | DENYOOM, 3)
 def topk_add(call: Call, argv: list[bytes]) -> Reply:
     """TOPK.ADD key item [item ...]"""
-    return _add_all(call, argv[1], [(item, 1) for item in argv[2:]])
+    return _add_all(call, argv, [(item, 1) for item in argv[2:]])
 
 
 @command("TOPK.INCRBY", WRITE | DENYOOM, 4)
@@ -85,7 +85,7 @@ def topk_incrby(call: Call, argv: list[bytes]) -> Reply:
     """TOPK.INCRBY key item increment [item increment ...]"""
     if len(argv) % 2:
         raise arity_error(argv)
-    return _add_all(call, argv[1], zip(argv[2::2], map(integer_or_none, argv[3::2]), strict=True))
+    return _add_all(call, argv, zip(argv[2::2], map(integer_or_none, argv[3::2]), strict=True))
 
 
 @command("TOPK.QUERY", READONLY, 3)

@@ -178,7 +178,7 @@ def ts_madd(call: Call, argv: list[bytes]) -> Reply:
         call.propagate(argv[0], *stored)
     for key in argv[1::3]:
         call.db.notify(key, NOTIFY_MODULE, b"ts.add")
-    return replies
+    return call.with_errors(argv, replies)
 
 
 @command("TS.INCRBY", WRITE | DENYOOM, 3)
