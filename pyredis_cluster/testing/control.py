@@ -12,6 +12,7 @@ from pyredis_cluster.execution.interfaces.server_group import Control
 from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.server.errors import MissingError
 from pyredis_cluster.server.groups.kept_connection import KeptConnection
 from pyredis_cluster.server.groups.readiness import driver_of
 from pyredis_cluster.testing.obstacles import until_ready
@@ -82,7 +83,7 @@ class LocalControl(Control):
                     migration.open()
                     await (migration.move_keys(_HALF) if half else migration.finish(primaries))
                     await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
-        except (LookupError, hiredis.ReplyError) as error:
+        except (MissingError, hiredis.ReplyError) as error:
             raise CommandError(f"ERR cannot migrate: {error}") from None
         return target.port
 
@@ -91,13 +92,13 @@ class LocalControl(Control):
 
 
 def _target(slot: int, port: int, primaries: Sequence[Member]) -> Member:
-    """The primary on `port`; if that is 0, the one to which `slot` should move. Raises LookupError."""
+    """The primary on `port`; if that is 0, the one to which `slot` should move. Raises MissingError."""
     if port:
         named = next((each for each in primaries if each.port == port), None)
         if named is None:
-            raise LookupError(f"no primary runs on port {port}")
+            raise MissingError(f"no primary runs on port {port}")
         return named
     if len(primaries) == 1:
-        raise LookupError("there is no other primary")
+        raise MissingError("there is no other primary")
     owner = owner_of(slot, primaries)
     return begun_target(slot, owner, primaries) or primaries[(primaries.index(owner) + 1) % len(primaries)]

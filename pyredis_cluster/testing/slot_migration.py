@@ -7,6 +7,7 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from pyredis_cluster.server.errors import MissingError
 from pyredis_cluster.server.groups.readiness import driver_of
 from pyredis_cluster.server.groups.server_group import Member
 from pyredis_cluster.testing.cluster_node import ClusterNode
@@ -22,11 +23,11 @@ _TIMEOUT_MS = 10_000
 
 
 def owner_of(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
-    """The one of these running primaries that owns a slot. Raises LookupError if none does."""
+    """The one of these running primaries that owns a slot. Raises MissingError if none does."""
     states = {node: driver_of(node).core.state for node in primaries}
     owners = [node for node, state in states.items() if state.slots[slot] is state.myself]
     if not owners:
-        raise LookupError(f"no running node owns slot {slot}")
+        raise MissingError(f"no running node owns slot {slot}")
     # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
     return max(owners, key=lambda node: states[node].myself.config_epoch)
 
@@ -138,7 +139,7 @@ class SlotMigration(MigrationSteps[ClusterNode]):
 async def whole_owner(
     slot: int, to: _MemberT, primaries: Sequence[_MemberT], steps: type[MigrationSteps[_MemberT]]
 ) -> _MemberT:
-    """The primary that has all keys of a slot which is about to move to `to`. Raises LookupError.
+    """The primary that has all keys of a slot which is about to move to `to`. Raises MissingError.
 
     If the slot is migrating to a third primary, that migration is finished first by `steps`, because clients
     would otherwise no longer find the keys that the third primary has already.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import mmap
 import sys
 from collections.abc import Iterator
@@ -11,6 +12,8 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.testing.slot_migration import MigrationSteps
+from tests.support.inloop import peer
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient, encode, parse
 
@@ -260,3 +263,18 @@ class TestOtherNodesOfUp:
                 assert told in text
             assert " # " not in text
             assert "MOVED" not in text
+
+
+async def test_a_bug_of_ours_is_no_error_reply(monkeypatch: pytest.MonkeyPatch) -> None:
+    failures = []
+    asyncio.get_running_loop().set_exception_handler(
+        lambda loop, context: failures.append(context["exception"])
+    )
+    monkeypatch.setattr(MigrationSteps, "open", lambda self: {}["bug"])
+    async with (
+        Cluster(config=ALLOWED) as cluster,
+        peer(cluster.nodes[0].port) as client,
+    ):
+        with pytest.raises(ConnectionClosedError):
+            await client.call("FAULT", "MIGRATE", "KEY", "c")
+    assert list(map(repr, failures)) == ["KeyError('bug')"]

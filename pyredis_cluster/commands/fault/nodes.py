@@ -108,12 +108,15 @@ def _replace(call: Call, argv: list[bytes], port: int, schedule: Schedule) -> Re
 def reply_later(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], object]], None]) -> Reply:
     """Start an operation by calling `begin`, and block the client until the operation has a result.
 
-    `begin` gets a function, which the operation calls with the reply for the client.
+    `begin` gets a function, which the operation calls with the reply for the client. NO_REPLY, which a
+    bug in the operation causes, closes the connection.
     """
     server, session = call.server, call.session
 
     def finish(reply: Reply) -> None:
-        if session.blocked is not None:  # None if the client has disconnected
+        if reply is NO_REPLY:
+            session.close(after_flush=False)
+        elif session.blocked is not None:  # None if the client has disconnected
             session.unblock(reply)
 
     # The result may arrive while another server in this process is running. With `call_later`, this server

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.protocol.reply import NO_REPLY
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.faults.network import FaultyNetwork
@@ -42,13 +43,13 @@ class KeptConnection:
     def release(self, successor: Server | None, reply: Reply) -> None:
         """If the server was killed, make the client one of `successor`, and send it `reply` from there.
 
-        It keeps its protocol, user, name and database. Without a successor, it is disconnected.
+        It keeps its protocol, user, name and database. Without a successor or a reply, it is disconnected.
         """
         self._server.stopping.on_kill.remove(self._keep)
         if self._kept is None:
             return
         connection, faulty = self._kept
-        if successor is None or faulty.is_closing():
+        if successor is None or reply is NO_REPLY or faulty.is_closing():
             faulty.abort()
             return
         network = successor.network.on(CLIENT)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
 from pyredis_cluster.server.errors import StartError
 
 _NOT_STARTED = CommandError("ERR the node cannot be started: its log says why")
@@ -20,12 +20,20 @@ class Work:
         self.tasks: set[asyncio.Task[Reply]] = set()
 
     def begin(self, operation: Coroutine[Any, Any, Reply], done: Callable[[Reply], object]) -> None:
-        """Run `operation`, and call `done` with its result: OK for None, or an error reply if it fails."""
+        """Run `operation`, and call `done` with its result: OK for None, or an error reply if it fails.
+
+        After a bug, `done` gets NO_REPLY, and the exception goes to the handler of the event loop.
+        """
 
         def finished(task: asyncio.Task[Reply]) -> None:
             self.tasks.discard(task)
-            if not task.cancelled():
-                done(_reply_of(task))
+            if task.cancelled():
+                return
+            reply: Reply = NO_REPLY
+            try:
+                reply = _reply_of(task)
+            finally:
+                done(reply)
 
         task = asyncio.ensure_future(operation)
         self.tasks.add(task)

@@ -15,7 +15,7 @@ from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, R
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import MissingError, StartError
 from pyredis_cluster.testing.callers import caller_of
 from pyredis_cluster.testing.fault_runs.outcomes import Run
 from pyredis_cluster.testing.fault_runs.points import Fault, Moment, Point, Sent
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 _HOUSEKEEPING: Final = frozenset({"connection", "cluster", "sentinel", "server"})
 """The groups of the commands with which clients greet a server and ask for the topology."""
 _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
-_OBSTACLES: Final = (TimeoutError, LookupError, RuntimeError, StartError, CommandError, hiredis.ReplyError)
+_OBSTACLES: Final = (TimeoutError, MissingError, RuntimeError, StartError, CommandError, hiredis.ReplyError)
 """The errors of servers on which the test itself has caused faults, or which it has ended."""
 
 
@@ -231,7 +231,7 @@ class Injector:
             self._traffic.resume()
             await until(lambda: session.blocked is None or self._is_over, math.inf, "")
             if self._is_over:
-                raise LookupError("the request was still waiting at the end")
+                raise MissingError("the request was still waiting at the end")
             self._traffic.stop()
 
     async def end(self) -> None:

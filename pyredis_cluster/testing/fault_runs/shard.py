@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.server.errors import MissingError
 from pyredis_cluster.server.groups import readiness
 from pyredis_cluster.server.groups.readiness import driver_of, hasten
 from pyredis_cluster.testing.fault_runs.points import Fault
@@ -44,7 +45,7 @@ class Shard:
     """The node that a request goes to, with its replicas.
 
     The methods that wait move the servers' clock. They raise TimeoutError if the nodes do not get ready, and
-    LookupError if they end meanwhile or are not ready to begin with.
+    MissingError if they end meanwhile or are not ready to begin with.
     """
 
     def __init__(self, deployment: Deployment, node: Member) -> None:
@@ -91,7 +92,7 @@ class Shard:
     async def catch_up(self) -> None:
         """Wait until the replicas have all earlier writes, so that a run has no other fault than its own."""
         if not is_ready(self._running()):
-            raise LookupError("they had another fault")
+            raise MissingError("they had another fault")
         nodes = [self.node, *self._replicas]
         await until(lambda: are_caught_up(nodes), _CAUGHT_UP_S, "the replicas have caught up")
 
@@ -202,7 +203,7 @@ class Shard:
     async def _until(self, holds: Callable[[], bool]) -> None:
         for _ in range(_MOST_STEPS):
             if self.node not in self.deployment.nodes():
-                raise LookupError("the servers have ended")
+                raise MissingError("the servers have ended")
             if holds():
                 return
             await self.deployment.clock.advance(_STEP_S)

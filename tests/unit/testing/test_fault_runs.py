@@ -22,6 +22,7 @@ from pyredis_cluster.testing.fault_runs.points import (
     points_of,
     sample,
 )
+from pyredis_cluster.testing.fault_runs.shard import Shard
 
 pytest_plugins = "pytester"
 
@@ -61,6 +62,15 @@ def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(red
     expected = [f"{fault}:set:{n}" for n in (1, 2) for fault in faults]
     expected.remove("lost_write:set:2")
     assert points(work) == expected
+
+
+def test_a_bug_of_ours_is_not_taken_for_an_obstacle(redis_cluster, monkeypatch):
+    async def catch_up(shard):
+        raise KeyError("bug")
+
+    monkeypatch.setattr(Shard, "catch_up", catch_up)
+    with pytest.raises(KeyError, match="bug"), at("kill:set:1"):
+        redis_cluster.client().set("a", 1)
 
 
 def test_a_node_that_redirects_cannot_give_the_slot_away(redis_cluster):
