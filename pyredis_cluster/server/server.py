@@ -194,7 +194,7 @@ class Server:
     async def _start_with_data(self) -> None:
         self.log.role = "M"
         self.replication_roles.start()
-        self._announce_mode()
+        self._announce_mode(is_listening=False)
         try:
             self._check_configuration()
             self._load_certificates()
@@ -205,6 +205,7 @@ class Server:
 
                 sample_commands(self.state)
             self.listeners.open()
+            self._announce_mode(is_listening=True)
             if self.cluster is not None:
                 self.cluster.start()
         except StartError:
@@ -234,12 +235,13 @@ class Server:
         from pyredis_cluster.server.sentinel.driver import SentinelDriver
 
         self.log.role = "X"
-        self._announce_mode()
+        self._announce_mode(is_listening=False)
         try:
             self._check_configuration()
             self._load_certificates()
             self.sentinel = SentinelDriver(self, self._programs)
             self.listeners.open()
+            self._announce_mode(is_listening=True)
         except StartError:
             self.release()
             self.stopping.stopped.set()
@@ -297,7 +299,13 @@ class Server:
         """Whether the server is a replica at its start, according to nodes.conf or the configuration."""
         return self.cluster.is_replica if self.cluster is not None else self.config.replica_of is not None
 
-    def _announce_mode(self) -> None:
+    def _announce_mode(self, *, is_listening: bool) -> None:
+        """Log the mode and the port, if the emulated version does so at this point of its start.
+
+        Before 7.2 the port is open by then, and programs connect as soon as they have read this.
+        """
+        if is_listening == has(self.config.version, "7.2.0"):
+            return
         mode = self.config.mode
         port = self.config.client_port
         if self.shows_logo:
@@ -463,6 +471,10 @@ class Server:
         self.log.warning(message)
         self.stopping.kill(-signal.Signals[signal_name] if signal_name else 1)
 
+    def panic(self, message: str) -> None:
+        """Log `message` and end as Redis does in a panic: by SIGABRT, unless `use-exit-on-panic` is set."""
+        self.crash("" if self.config.flag("use-exit-on-panic") else "SIGABRT", message)
+
     def restart(self, delay_ms: int, *, gracefully: bool) -> bool:
         """End the server, and have its owner start it again after `delay_ms`. Return False if it goes on."""
         start_again = self.stopping.start_again
@@ -552,7 +564,7 @@ def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
     from pyredis_cluster.execution.faults.replies import Faults
     from pyredis_cluster.server.faults.network import WireFault
 
-    return Faults(state, lambda settings: WireFault(network, settings))
+    return Faults(state, partial(WireFault, network))
 
 
 def _commands_of(config: Config) -> Mapping[bytes, Command]:

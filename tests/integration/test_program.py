@@ -91,6 +91,13 @@ class TestStartAndEnd:
             assert {line.split(":", 1)[0] for line in process.text().splitlines()} == {str(pid)}
             assert f"Redis version={REDIS_VERSION}," in process.text()
 
+    @pytest.mark.parametrize("version", ["6.2", "7.0", "7.2"])
+    def test_before_7_2_the_port_is_open_when_it_is_announced(self, tmp_path: Path, version: str) -> None:
+        """Redis's own suite connects as soon as it has read the announcement."""
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            code, output = run(our_program(version), *plain(taken.getsockname()[1]), directory=tmp_path)
+        assert (code, "Failed listening" in output, "Running mode" in output) == (1, True, version == "7.2")
+
     def test_first_pong_is_early(self, tmp_path: Path) -> None:
         # A server starts quickly if it only imports the modules that it needs. Only this is tested here,
         # since test machines are too busy to measure the time. Benchmarks do that.

@@ -25,7 +25,7 @@ from pyredis_cluster.server.aof.directory import AofDirectory, reason
 from pyredis_cluster.server.aof.orphans import RDB_MAGICS
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.storage.load_at_start import loaded
-from pyredis_cluster.server.storage.loading import Source, library_adder, log_entry
+from pyredis_cluster.server.storage.loading import Source, advise_modules, library_adder, log_entry
 from pyredis_cluster.version import NEWEST
 
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ If a command in the AOF fails with that error, this server refuses to start. Red
 next rewrite makes the data loss permanent.
 """
 _OTHER_VERSION: Final = "start with the redis-version or valkey-version that wrote the file"
+_OTHER_MODULES: Final = "start with the --modules and the redis-version or valkey-version that wrote the file"
 
 
 async def load_files(server: Server, directory: AofDirectory) -> bool:
@@ -271,6 +272,7 @@ class _FileLoading:
                 self._log.warning(error.line)
             self._log.warning(f"Internal error in RDB reading offset {error.offset} -> {error.message}")
             log_entry(self._log, error)
+            advise_modules(self._log, error)
             what = "RDB preamble of the AOF" if self._is_old_style else "RDB base"
             self._log.warning(f"Error reading the {what} file {self._name}, AOF loading aborted")
             raise StartError from None
@@ -307,7 +309,9 @@ class _FileLoading:
             is_known = entry is not None and not entry.subcommands
             what = "Wrong number of arguments for" if is_known else "Unknown command"
             text = f"{what} '{name}' reading the append only file {self._name}"
-            if _is_of_any_version(request):
+            if not is_known and (option := _module_with(request)):
+                text += f": start Redis with the module that wrote the file (--modules {option})"
+            elif _is_of_any_version(request):
                 text += f": {_OTHER_VERSION}"
             elif is_known:
                 text += ": restore the file from a backup"
@@ -325,6 +329,11 @@ class _FileLoading:
             f"processing the command '{entry.command.name}'"
         )
         self._server.state.statistics.unexpected_error_replies += 1
+        if self._server.config.text("propagation-error-behavior") == "panic":
+            self._server.panic(
+                "This server panicked sending an error to its AOF-loading-client after processing the "
+                f"command '{entry.command.name}'"
+            )
 
     def _load_library(self, request: Request) -> bool:
         """Run `request` if it is a FUNCTION LOAD, and return whether it has succeeded.
@@ -344,9 +353,9 @@ class _FileLoading:
         """Advice on loading the AOF if `error` shows that another kind of server wrote it; otherwise None."""
         if command == "select" and self._server.config.flag("cluster-enabled"):
             return "start with the valkey-version and cluster-databases that wrote the file"
-        if error.message.startswith(_OF_OTHER_VERSIONS.get(command, ())):
-            return _OTHER_VERSION
-        return None
+        if not error.message.startswith(_OF_OTHER_VERSIONS.get(command, ())):
+            return None
+        return _OTHER_MODULES if command.startswith("restore") else _OTHER_VERSION
 
     def _bad_format(self, valid_up_to: int) -> str:
         """The log line for a damaged file; `valid_up_to` is the offset after its last good command."""
@@ -426,6 +435,14 @@ class _FileLoading:
 
 def _has_arity(request: Request, arity: int) -> bool:
     return len(request) == arity if arity > 0 else len(request) >= -arity
+
+
+def _module_with(request: Request) -> str:
+    """The value for `modules` that turns on the command of `request`; empty if no optional module has it."""
+    name = request[0].lower()
+    return next(
+        (each.option for each in optional_modules() for of in NEWEST if name in each.names_in(of)), ""
+    )
 
 
 def _is_of_any_version(request: Request) -> bool:

@@ -117,7 +117,7 @@ class PrimaryStream(Connection):
         return True
 
     def _may_go_on(self, requests: list[Request]) -> bool:
-        """Whether requests may run after a disk error. If not, shut down the server.
+        """Whether requests may run after a disk error. If not, the server panics.
 
         Write commands may only run if `replica-ignore-disk-write-errors` is set.
         """
@@ -126,8 +126,7 @@ class PrimaryStream(Connection):
         if not any(entry is not None and WRITE in entry.command.flags for entry in entries):
             return True
         if not state.config.flag("replica-ignore-disk-write-errors"):
-            self._server.log.warning("Replica was unable to write command to disk.")
-            self._server.shutdown(save=False, now=True, force=True)
+            self._server.panic("Replica was unable to write command to disk.")
             return False
         if state.now_ms - self._disk_error_logged_ms > _DISK_ERROR_LOG_INTERVAL_MS:
             self._disk_error_logged_ms = state.now_ms
@@ -188,7 +187,7 @@ class PrimaryStream(Connection):
     def _failed(self, request: Request, error: CommandError) -> None:
         """Log that a command of the primary has failed here, so the data may differ from the primary's.
 
-        Shut down the server if `propagation-error-behavior` demands that.
+        Panic if `propagation-error-behavior` demands that.
         """
         state, log = self._state, self._server.log
         entry = state.table.find_declared(request)
@@ -202,10 +201,9 @@ class PrimaryStream(Connection):
         state.statistics.unexpected_error_replies += 1
         behaviour = state.config.text("propagation-error-behavior")
         if behaviour.startswith("panic") and state.config.flag("replica-read-only"):
-            log.warning(
+            self._server.panic(
                 f"This replica panicked sending an error to its master after processing the command '{name}'"
             )
-            self._server.shutdown(save=False, now=True, force=True)
 
     def _show_backlog(self) -> None:
         backlog = self._state.replication.backlog

@@ -76,6 +76,12 @@ def log_entry(log: Log, error: RdbError) -> None:
     log.warning(f"[additional info] Reading type {kind} ({name})")
 
 
+def advise_modules(log: Log, error: Exception) -> None:
+    """Log how to turn modules on, if a snapshot cannot be loaded because it has data of a missing one."""
+    if isinstance(error, RdbError) and "no matching module" in error.message:
+        log.warning("Start Redis with the modules that wrote the file: --modules all turns on all of ours.")
+
+
 class Source(Protocol):
     """A dataset that is loaded in pieces: an `RdbReader`, or the files of an AOF."""
 

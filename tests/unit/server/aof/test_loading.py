@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 import re
+import signal
 
 import pytest
 
@@ -225,6 +226,12 @@ async def test_command_that_fails_is_told_of(disk: SimulatedDisk) -> None:
         "against a key holding the wrong kind of value' after processing the command 'lpush'"
     ) in loaded.server.logged()
     assert loaded.get(b"a") == b"2"
+
+
+async def test_command_that_fails_may_cause_a_panic(disk: SimulatedDisk) -> None:
+    put(disk, base=BASE, incr=encode_request(b"LPUSH", b"a", b"x") + UNIT, manifest=MANIFEST)
+    loaded = await Loaded(disk, propagation_error_behavior="panic").load()
+    assert loaded.server.stopping.exit_code == -signal.SIGABRT
 
 
 async def test_libraries_of_functions_are_kept(disk: SimulatedDisk) -> None:

@@ -48,6 +48,27 @@ async def test_the_payload_of_a_vector_set_is_refused(tmp_path):
     await check_refusal(tmp_path, REDIS, VALKEY, [("RESTORE", "v", 0, source.run("DUMP v"))])
 
 
+@pytest.mark.parametrize(
+    ("requests", "advice"),
+    [
+        ("JSON.SET k $ 1", r"\(--modules json\)"),
+        ("TS.CREATE k", r"\(--modules timeseries\)"),
+        ("TOPK.RESERVE k 3", "start with the --modules"),
+        ("JSON.SET k $ 1; DEBUG RELOAD; CONFIG SET appendonly no", "--modules all"),
+        ("JSON.SET k $ 1; BGREWRITEAOF", "--modules all"),
+    ],
+)
+async def test_a_missing_module_is_named(tmp_path, requests, advice):
+    config = {"dir": str(tmp_path), "appendonly": True, "appendfsync": "no", "enable-debug-command": "yes"}
+    async with Server(config=config | {"modules": "all"}) as server:
+        for request in requests.split(";"):
+            server.run(*request.split())
+        await until(lambda: b"aof_rewrite_in_progress:0" in server.run("INFO", "persistence"))
+        server.stop(save=False)
+    with pytest.raises(StartError, match=advice):
+        await Server(config=config | {"appendonly": "appendonly no" not in requests}).start()
+
+
 async def test_databases_of_a_cluster_are_not_merged(tmp_path):
     node = VALKEY | {"cluster-enabled": True}
     script = "redis.call('SELECT', 1) redis.call('FLUSHDB')"

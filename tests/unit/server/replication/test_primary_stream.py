@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import signal
 from typing import cast
 
 import pytest
 
+from pyredis_cluster.server.net.outgoing import OutgoingConnection
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 from tests.support.virtual import World, run, until
 from tests.support.virtual_primary import REPLID, following, info
@@ -53,6 +55,30 @@ def test_selected_database_outlives_the_link() -> None:
         await client.call("SELECT", 5)
         assert await client.call("MGET", "a", "b") == b"*2\r\n$1\r\n1\r\n$1\r\n2\r\n"
 
+    run(scenario)
+
+
+def test_the_beginning_of_the_stream_is_not_overtaken(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Under uvloop, the next read can come before a callback that the last one has scheduled."""
+    first, second = encode(("SELECT", 5)), encode(("SET", "a", "1"))
+    received = OutgoingConnection.data_received
+
+    def in_two_reads(connection: OutgoingConnection, data: bytes) -> None:
+        received(connection, data)
+        if data.endswith(first):
+            received(connection, second)
+
+    async def scenario(world: World) -> None:
+        _, primary, link, client = await following(world)
+        link.cut()
+        link = await primary.accept()
+        await link.until_psync()
+        link.transport.write(b"+CONTINUE\r\n" + first)
+        await link.acknowledges(len(first + second))
+        await client.call("SELECT", 5)
+        assert await client.call("GET", "a") == b"$1\r\n1\r\n"
+
+    monkeypatch.setattr(OutgoingConnection, "data_received", in_two_reads)
     run(scenario)
 
 
@@ -233,6 +259,7 @@ def test_what_cannot_be_written_to_disk(ignores: bool) -> None:
             assert await client.call("GET", "a") == b"$1\r\n1\r\n"
         else:
             assert "Replica was unable to write command to disk." in lines
+            assert server.stopping.exit_code == -signal.SIGABRT
 
     run(scenario)
 
@@ -254,5 +281,6 @@ def test_errors_that_end_the_server(behaviour: str, is_read_only: bool, ends: bo
         link.stream(("NOSUCH",))
         await asyncio.sleep(0.1)
         assert server.stopped.is_set() == ends
+        assert server.stopping.exit_code == (-signal.SIGABRT if ends else 0)
 
     run(scenario)
