@@ -48,7 +48,7 @@ WIRE <option> <value> [<option> <value>]...
     * ONLY (IN|OUT)
       That is for what comes in, or goes out, alone.
     * BLOCK (IN|OUT|BOTH)
-      Pass nothing.
+      Pass nothing. BLOCK, HOLD and DROP spare the connection that asks.
     * DROP <probability>
       Close a connection whenever something would pass, so probably.
     * KIND (CLIENT|BUS|REPLICATION|SENTINEL)

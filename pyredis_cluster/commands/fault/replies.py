@@ -104,7 +104,8 @@ def fault_wire(call: Call, argv: list[bytes]) -> Reply:
     <IN | OUT | BOTH>] [DROP probability] [KIND <CLIENT | BUS | REPLICATION | SENTINEL>]... [PEER address]
 
     Disturbs the matching connections of this server; `WireTrouble` explains the options. Replies with the id
-    of the fault, for FAULT HEAL. Raises an error, and does nothing, if an argument is invalid.
+    of the fault, for FAULT HEAL. Raises an error, and does nothing, if an argument is invalid. BLOCK, HOLD
+    and DROP spare the connection that asks, so that it gets the reply and can end the fault.
     """
     words = iter(argv[2:])
     settings: dict[str, Any] = {}
@@ -130,7 +131,9 @@ def fault_wire(call: Call, argv: list[bytes]) -> Reply:
     if not settings.keys() - {"peer", "only"}:
         raise SYNTAX_ERROR
     faults = faults_of(call)
-    return faults.begin(faults.wire_fault(WireTrouble(wires=frozenset(kinds), **settings)))
+    return faults.begin(
+        faults.wire_fault(WireTrouble(wires=frozenset(kinds), **settings), call.session.connection)
+    )
 
 
 def _amount(word: bytes) -> float:

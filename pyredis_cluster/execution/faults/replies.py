@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS, GATE_SILENCED
-from pyredis_cluster.execution.faults.wire import Address, WireTrouble, address_text
+from pyredis_cluster.execution.faults.wire import Address, address_text
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
@@ -201,10 +201,11 @@ def _in_words(fault: Fault) -> str:
 class Faults:
     """The faults of one server, numbered from 1 in the order in which they were created.
 
-    `wire_fault` creates a network fault, which disturbs the server's connections.
+    `wire_fault` creates a network fault, which disturbs the server's connections. It takes a `WireTrouble`,
+    and optionally the `Connection` of the client that asks for it.
     """
 
-    def __init__(self, server: ServerState, wire_fault: Callable[[WireTrouble], Fault]) -> None:
+    def __init__(self, server: ServerState, wire_fault: Callable[..., Fault]) -> None:
         self._server = server
         self.wire_fault = wire_fault
         self._made = 0

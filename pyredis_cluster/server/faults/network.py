@@ -8,27 +8,30 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.faults.replies import Fault
 from pyredis_cluster.execution.faults.wire import WireTrouble
+from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory
 
 if TYPE_CHECKING:
     import socket
 
+    from pyredis_cluster.execution.interfaces.connection import Connection
     from pyredis_cluster.system import Random
 
 
 @dataclass(slots=True, eq=False)
 class WireFault(Fault):
-    """A network fault, such as a delay, on connections of one server."""
+    """A network fault, such as a delay, on connections of one server. The client `asking` has caused it."""
 
     network: FaultyNetwork
     trouble: WireTrouble
+    asking: Connection | None = None
 
     def begin(self) -> None:
         self.network.begin(self)
@@ -38,6 +41,15 @@ class WireFault(Fault):
 
     def describe(self) -> dict[bytes, bytes | int | float]:
         return self.trouble.describe()
+
+    def trouble_for(self, connection: FaultyConnection | None) -> WireTrouble:
+        """The effect on one connection. The client that has asked is at most slowed down."""
+        transport = self.asking.transport if isinstance(self.asking, ClientConnection) else None
+        if connection is None or transport is None:
+            return self.trouble
+        if transport.get_extra_info("faulty_connection") is not connection:
+            return self.trouble
+        return replace(self.trouble, blocks_in=False, blocks_out=False, held_bytes=0, drop_probability=0.0)
 
     def concerns(self, wire: str, peer: tuple[str, int] | None) -> bool:
         """Whether the fault affects connections of the kind `wire`, such as `bus`, to the address `peer`.
@@ -104,11 +116,13 @@ class FaultyNetwork(Network):
             each._changed.set()
             each._changed = asyncio.Event()
             for connection in list(each._connections):
-                connection.update(each.troubles_of(connection.peer))
+                connection.update(each.troubles_of(connection.peer, connection))
 
-    def troubles_of(self, peer: tuple[str, int] | None) -> list[WireTrouble]:
-        """The faults that apply to connections to `peer`; None means accepted connections."""
-        return [fault.trouble for fault in self._faults if fault.concerns(self._wire, peer)]
+    def troubles_of(
+        self, peer: tuple[str, int] | None, connection: FaultyConnection | None = None
+    ) -> list[WireTrouble]:
+        """The faults that apply to `connection`, or a new one, to `peer`; None means accepted connections."""
+        return [fault.trouble_for(connection) for fault in self._faults if fault.concerns(self._wire, peer)]
 
     def _tapped(self, factory: ProtocolFactory, peer: tuple[str, int] | None) -> ProtocolFactory:
         def make() -> asyncio.Protocol:

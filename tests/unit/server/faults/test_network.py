@@ -166,6 +166,22 @@ async def test_the_command(server: Node, client: Peer) -> None:
     assert await client.call("FAULT", "HEAL") == b":2\r\n"
 
 
+@pytest.mark.parametrize("trouble", ["BLOCK BOTH", "BLOCK IN", "BLOCK OUT", "HOLD 100", "DROP 1"])
+async def test_the_connection_that_asks_can_heal(server: Node, client: Peer, trouble: str) -> None:
+    async with peer(server.port) as other:
+        assert await client.call("FAULT", "WIRE", *trouble.split()) == b":1\r\n"
+        other.send(b"PING\r\n")
+        with pytest.raises((TimeoutError, ConnectionClosedError)):
+            await other.read(SOON_S)
+        assert await client.call("FAULT", "HEAL") == b":1\r\n"
+
+
+async def test_latency_also_delays_the_connection_that_asks(client: Peer) -> None:
+    client.send(b"FAULT WIRE LATENCY 60000\r\n")
+    with pytest.raises(TimeoutError):
+        await client.read(SOON_S)
+
+
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
