@@ -16,7 +16,7 @@ from functools import partial
 from pyredis_cluster.config.config import SentinelLine
 from pyredis_cluster.sentinel import config_lines, cron, directives, links, monitor, scripts
 from pyredis_cluster.sentinel.events import emit
-from pyredis_cluster.sentinel.instance import S_DOWN
+from pyredis_cluster.sentinel.instance import FAILOVER_IN_PROGRESS, S_DOWN
 from pyredis_cluster.sentinel.ready import ConfigLine, Ready
 from pyredis_cluster.sentinel.settings import SentinelSettings
 from pyredis_cluster.sentinel.state import SentinelState
@@ -92,6 +92,25 @@ class SentinelCore:
             link.pubsub_activity_ms = later(link.pubsub_activity_ms)
             link.awaited_ping_ms = later(link.awaited_ping_ms)
             link.last_valid_pong_ms = later(link.last_valid_pong_ms)
+
+    def stalled(self, duration_ms: int) -> None:
+        """After `clock_moved`, do not count a stall against a running failover or the INFO of replicas."""
+        for master in self.state.masters.values():
+            changed_ms = master.failover_state_change_ms
+            master.failover_state_change_ms = after_skip(changed_ms, duration_ms, self.state.now_ms)
+            for replica in master.replicas.values():
+                replica.stalled_since_info_ms += duration_ms
+
+    def rank_as_candidate(self) -> int:
+        """How many sentinels have a lower id, if the next `tick` may ask them for votes; else 0."""
+        return max(
+            (
+                sum((other.run_id or b"") < self.state.my_id for other in master.sentinels.values())
+                for master in self.state.masters.values()
+                if master.flags & S_DOWN and not master.flags & FAILOVER_IN_PROGRESS
+            ),
+            default=0,
+        )
 
     def tick_interval_ms(self) -> int:
         """Time until the next `tick` is due: random at each call, so that sentinels do not act in step."""

@@ -126,7 +126,7 @@ def _is_fit(state: SentinelState, replica: Replica) -> bool:
         or replica.link.is_disconnected
         or now_ms - replica.link.last_valid_pong_ms > 5 * periods.ping_period_ms
         or replica.priority == 0
-        or now_ms - replica.info_ms > max_info_age_ms
+        or now_ms - replica.info_ms - replica.stalled_since_info_ms > max_info_age_ms
         or replica.master_link_down_ms > max_cut_off_ms
     )
 

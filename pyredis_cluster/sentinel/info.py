@@ -36,7 +36,7 @@ def take_info(state: SentinelState, instance: DataInstance, info: bytes) -> None
     Source: sentinelRefreshInstanceInfo.
     """
     instance.info = info
-    instance.master_link_down_ms = 0
+    instance.master_link_down_ms = instance.stalled_since_info_ms = 0
     role: Role = ""
     for line in info.split(b"\0", 1)[0].split(b"\r\n"):
         if not line.startswith(_USED_FIELDS):

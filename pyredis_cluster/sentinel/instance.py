@@ -166,6 +166,7 @@ class DataInstance(Instance):
         self.master_changed_ms = now_ms
         self.master_link_up = False
         self.master_link_down_ms = 0
+        self.stalled_since_info_ms = 0
         self.priority = 100
         self.repl_offset = 0
         self.is_announced = True

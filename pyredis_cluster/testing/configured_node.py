@@ -87,7 +87,7 @@ class SentinelNode(ConfiguredNode):
         state.periods.publish_period_ms = pace_ms
         if self._has_short_timeout:
             state.periods.ping_period_ms = state.periods.ask_period_ms = pace_ms
-            state.settings.busy_info_period_ms = state.settings.max_desync_ms = pace_ms
+            state.settings.busy_info_period_ms = pace_ms
             self.hurry_info(True)
 
     def hurry_info(self, on: bool) -> None:

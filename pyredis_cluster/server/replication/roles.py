@@ -13,6 +13,7 @@ from pyredis_cluster.replication.handshake import NO_OFFSET
 from pyredis_cluster.replication.replica import LinkHistory, LinkState, Position, ReplicaSide
 from pyredis_cluster.server.replication import primary_link
 from pyredis_cluster.server.replication.primary_link import PrimaryLink
+from pyredis_cluster.system import after_skip
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
@@ -269,9 +270,14 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
 
     def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
         """Extend the timeout of the primary by a time in which no server ran."""
-        now_s = now_ms // 1000
-        skipped_s = now_s - (now_ms - skipped_ms) // 1000
-        self._side.last_io_s = min(self._side.last_io_s + skipped_s, now_s)
+        self._side.last_io_s = _after_skip_s(self._side.last_io_s, skipped_ms, now_ms)
+
+    def stalled(self, now_ms: int, duration_ms: int) -> None:
+        """Do not count a stall as time without a primary.
+
+        The stall delays the failover, after which this replica would seem too stale to be promoted.
+        """
+        self._side.down_since_s = _after_skip_s(self._side.down_since_s, duration_ms, now_ms)
 
     def _tick(self, now_ms: int) -> None:
         self._check_failover(now_ms)
@@ -310,3 +316,9 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
     def _disk_offset(self) -> int | None:
         aof = self._state.append_only
         return aof.synced_offset if aof is not None and aof.synced_offset >= 0 else None
+
+
+def _after_skip_s(time_s: int, skipped_ms: int, now_ms: int) -> int:
+    """Like `after_skip`, for a time in whole seconds."""
+    now_s = now_ms // 1000
+    return after_skip(time_s, now_s - (now_ms - skipped_ms) // 1000, now_s)

@@ -36,6 +36,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Programs
 
 _FIRST_TICK_MS: Final = 1
+_TURNS_TO_HEAR: Final = 4
+"""After so many timers of 1 ms in a row, a request has reached another sentinel of the same event loop."""
 _NOT_SAVED: Final = CommandError("ERR Failed to save config file. Check server logs.")
 
 
@@ -53,6 +55,7 @@ class SentinelDriver(Sentinel):
         """Is told the link and the words of each request that is sent, while a live page shows them."""
         self._is_saved = True
         self._has_exited = False
+        self._has_stalled = False
         self._settings = settings_of(config)
         programs = programs or SystemPrograms()
         try:
@@ -147,7 +150,21 @@ class SentinelDriver(Sentinel):
                 self._has_exited = True
                 self._server.stopping.fail(code)
 
+    def stalled(self, duration_ms: int) -> None:
+        """Note that the event loop, which other servers share, has not run for a time."""
+        self.core.stalled(duration_ms)
+        self._has_stalled = True
+
     def _tick(self) -> None:
+        # After a stall, the ticks of all sentinels of this loop are due at once. Each would vote for itself
+        # before it has heard of the others, so they take turns.
+        self._tick_after(_TURNS_TO_HEAR * self.core.rank_as_candidate() if self._has_stalled else 0)
+
+    def _tick_after(self, turns: int) -> None:
+        if turns:
+            self._timer = self._state.host.call_later(1, self._tick_after, turns - 1)
+            return
+        self._has_stalled = False
         self._scripts.look()
         self.core.tick()
         self.flush()

@@ -83,6 +83,45 @@ async def test_sentinels_see_no_failure_and_do_not_tilt() -> None:
         assert "+tilt" not in group.log
 
 
+def failover_under_stalls(seconds: float, seed: int) -> str:
+    """The story of sentinels whose primary dies, and that then run only for a moment between stalls."""
+
+    @virtual_time(seed=seed)
+    async def scenario() -> str:
+        async with SentinelGroup(down_after_ms=500) as group:
+            group.primary.kill()
+            for _ in range(40):
+                await asyncio.sleep(0.02)
+                stall(seconds)
+            return group.story
+
+    return scenario()
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_sentinels_that_stall_together_do_not_all_vote_for_themselves(seed: int) -> None:
+    story = failover_under_stalls(0.2, seed)
+    assert story.count("+try-failover") == 1
+    assert "+switch-master" in story
+
+
+def test_stalls_do_not_make_replicas_too_stale_for_sentinels() -> None:
+    story = failover_under_stalls(8, 0)
+    assert "no-good-slave" not in story
+    assert "+promoted-slave" in story
+
+
+@virtual_time
+async def test_a_stall_does_not_make_a_replica_too_stale_for_an_election() -> None:
+    async with Cluster(node_timeout_ms=500) as cluster:
+        heir = cluster.replicas[0]
+        cluster.primaries[0].kill()
+        await asyncio.sleep(0.2)
+        stall(60)
+        await asyncio.sleep(5)
+        assert not heir.is_replica
+
+
 def test_nodes_wait_for_those_that_are_yet_to_start(monkeypatch: pytest.MonkeyPatch) -> None:
     start = Server.start
 
