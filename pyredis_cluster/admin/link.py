@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import functools
 import inspect
 import re
 import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Protocol, TypeAlias
 
 import redis
 from redis.backoff import NoBackoff
@@ -18,13 +17,15 @@ from redis.retry import Retry
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import NotRedisError, ReplyError, UnreachableError
 from pyredis_cluster.admin.tls import TlsOptions
+from pyredis_cluster.admin.tls_connection import new_connection
 from pyredis_cluster.socket_errors import reason_of
 
 Word: TypeAlias = bytes | str | int
 Reply: TypeAlias = "bytes | int | ReplyError | list[Reply] | None"
 
 _CONNECT_LIMIT_S = 10.0
-_PARAMETERS = inspect.signature(AbstractConnection.__init__).parameters
+_PARAMETERS = inspect.signature(AbstractConnection).parameters
+"""The options that connections have in the installed version of redis-py."""
 _FAILURES = (
     redis.exceptions.ConnectionError,
     redis.exceptions.TimeoutError,
@@ -37,19 +38,20 @@ _AUTHENTICATION_CODES = {
     "invalid username-password pair or user is disabled.": "WRONGPASS",
 }
 _CODES = {
-    redis.exceptions.NoPermissionError: "NOPERM",
-    redis.exceptions.ReadOnlyError: "READONLY",
-    redis.exceptions.BusyLoadingError: "LOADING",
-    redis.exceptions.ExecAbortError: "EXECABORT",
-    redis.exceptions.ClusterDownError: "CLUSTERDOWN",
-    redis.exceptions.ClusterCrossSlotError: "CROSSSLOT",
-    redis.exceptions.MovedError: "MOVED",
-    redis.exceptions.AskError: "ASK",
-    redis.exceptions.TryAgainError: "TRYAGAIN",
-    redis.exceptions.MasterDownError: "MASTERDOWN",
-    redis.exceptions.OutOfMemoryError: "OOM",
-    redis.exceptions.NoScriptError: "NOSCRIPT",
+    "NoPermissionError": "NOPERM",
+    "ReadOnlyError": "READONLY",
+    "BusyLoadingError": "LOADING",
+    "ExecAbortError": "EXECABORT",
+    "ClusterDownError": "CLUSTERDOWN",
+    "ClusterCrossSlotError": "CROSSSLOT",
+    "MovedError": "MOVED",
+    "AskError": "ASK",
+    "TryAgainError": "TRYAGAIN",
+    "MasterDownError": "MASTERDOWN",
+    "OutOfMemoryError": "OOM",
+    "NoScriptError": "NOSCRIPT",
 }
+"""By name, because old versions of redis-py lack some of these classes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,22 +103,6 @@ class Link(Protocol):
         """Close the connection."""
 
 
-class _TlsConnection(redis.Connection):
-    """A connection of redis-py that supports all TLS options of redis-cli."""
-
-    def __init__(self, tls: TlsOptions, **options: Any) -> None:
-        super().__init__(**options)  # type: ignore[no-untyped-call]
-        self._tls = tls
-
-    def _connect(self) -> socket.socket:
-        connection: socket.socket = super()._connect()  # type: ignore[no-untyped-call]
-        try:
-            return self._tls.wrap(connection)
-        except BaseException:
-            connection.close()
-            raise
-
-
 class NodeLink(Link):
     """A connection to a node, opened when the object is created.
 
@@ -126,26 +112,23 @@ class NodeLink(Link):
 
     def __init__(self, address: Address, credentials: Credentials, limit_s: float | None = None) -> None:
         self._name = str(address)
-        # `Any`, because redis-py has no type annotations for its connections.
-        connection_type: Any = redis.Connection
-        if credentials.tls is not None:
-            connection_type = functools.partial(_TlsConnection, credentials.tls)
         # Stop redis-py from sending its library name (CLIENT SETINFO) when it connects: a node with a
         # password refuses that command before login.
         introduction = ("driver_info",) if "driver_info" in _PARAMETERS else ("lib_name", "lib_version")
-        self._connection = connection_type(
+        newer = {"protocol": 2, **dict.fromkeys(introduction)}
+        self._connection = new_connection(
+            credentials.tls,
             host=address.host,
             port=address.port,
             username=credentials.user if credentials.password is not None else None,
             password=credentials.password,
-            protocol=2,
             # Moving the keys of a slot may take as long as --cluster-timeout allows, so there is no limit by
             # default.
             socket_timeout=limit_s,
             socket_connect_timeout=limit_s or _CONNECT_LIMIT_S,
             socket_keepalive=True,
             retry=Retry(NoBackoff(), 0),
-            **dict.fromkeys(introduction),
+            **{name: value for name, value in newer.items() if name in _PARAMETERS},
         )
         try:
             self._connection.connect()
@@ -216,7 +199,7 @@ def resolve(host: str) -> str:
 def _text_of(error: BaseException) -> str:
     """The error as the node sent it: adds the code, such as `ERR`, if redis-py has removed it."""
     text = str(error)
-    code = getattr(error, "status_code", None) or _CODES.get(type(error))
+    code = getattr(error, "status_code", None) or _CODES.get(type(error).__name__)
     if code is None and isinstance(error, redis.exceptions.AuthenticationError):
         code = _AUTHENTICATION_CODES.get(text, "ERR")
     if code and not text.startswith(f"{code} "):

@@ -1,11 +1,15 @@
-"""Error replies keep the text that the node sent, although redis-py removes the error code from some."""
+"""Links keep the codes of errors, which redis-py removes from some, and never leave out TLS."""
 
 from __future__ import annotations
 
 import pytest
 from redis._parsers import _RESP2Parser
 
-from pyredis_cluster.admin.link import _text_of
+from pyredis_cluster.admin.address import Address
+from pyredis_cluster.admin.errors import UnreachableError
+from pyredis_cluster.admin.link import Credentials, NodeLink, _text_of
+from pyredis_cluster.admin.tls import TlsOptions
+from pyredis_cluster.admin.tls_connection import _TlsConnection
 
 
 @pytest.mark.parametrize(
@@ -24,3 +28,10 @@ from pyredis_cluster.admin.link import _text_of
 )
 def test_text(text: str) -> None:
     assert _text_of(_RESP2Parser.parse_error(text)) == text
+
+
+def test_no_password_is_sent_if_redis_py_connects_without_our_tls(monkeypatch, redis_server) -> None:
+    monkeypatch.delattr(_TlsConnection, "_connect")
+    with pytest.raises(UnreachableError, match="without TLS"):
+        NodeLink(Address("127.0.0.1", redis_server.port, 0), Credentials(password="secret", tls=TlsOptions()))
+    assert b"total_net_input_bytes:0\r" in redis_server.run("INFO", "stats")
