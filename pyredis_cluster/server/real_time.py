@@ -75,6 +75,12 @@ async def sleep(delay_s: float) -> None:
         timer.cancel()
 
 
+def unpatched(module: str, name: str) -> Any:
+    """An attribute of a module of the standard library, as it was before gevent replaced it."""
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
+
+
 def start_thread(run: Callable[[], None], name: str) -> Callable[[], object]:
     """Call `run` in a daemon thread of the operating system. Returns a function that waits for its end.
 

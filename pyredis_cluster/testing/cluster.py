@@ -229,7 +229,7 @@ class Cluster(Hosted[ClusterNode]):
         ]
 
     def _is_as_at_first(self) -> bool:
-        return not self.surroundings.needs_new_start and all(
+        return not self.surroundings.is_time_moved and all(
             node.is_up and is_unchanged(node, self._first_view) for node in self.nodes
         )
 

@@ -14,7 +14,8 @@ from pyredis_cluster.testing.clock import Clock
 from pyredis_cluster.testing.control import LocalControl
 from pyredis_cluster.testing.events import Event
 from pyredis_cluster.testing.interception import EVERYWHERE
-from pyredis_cluster.testing.loop_thread import SHARED, running_loop
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loops import running_loop
 from pyredis_cluster.testing.node import Node, Surroundings
 from pyredis_cluster.testing.ports import PortReservation
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop

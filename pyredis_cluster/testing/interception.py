@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import re
 from collections.abc import Iterator
@@ -11,6 +10,7 @@ from weakref import WeakSet
 
 from pyredis_cluster.testing.local_client import LocalClient
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loops import current_loop
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Interceptor
@@ -40,7 +40,7 @@ class Interception:
         self.interceptors = interceptors
         for group in list(self.groups):
             loop = group.surroundings.real_loop
-            if SHARED.runs(loop) and asyncio._get_running_loop() is not loop:
+            if SHARED.runs(loop) and current_loop() is not loop:
                 SHARED.call(self._install, group)
             else:
                 self._install(group)

@@ -11,7 +11,9 @@ from concurrent.futures import Future, wait
 from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.real_time import start_thread
-from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, new_loop
+from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_wanted, new_loop
+from pyredis_cluster.testing.finalizers import FinalizerGuard
+from pyredis_cluster.testing.loops import current_loop, running_loop
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
 
 _T = TypeVar("_T")
@@ -65,7 +67,11 @@ class LoopThread:
         return loop is self._loop and not self._is_inherited
 
     def hold(self) -> None:
-        """Start the loop unless it runs already, and keep it running until `release` is called."""
+        """Start the loop unless it runs already, and keep it running until `release` is called.
+
+        Raises ValueError for a wrong value of PYREDIS_CLUSTER_DIRECT.
+        """
+        direct = is_wanted()
         with self._lock:
             if self._is_inherited:
                 # This process was forked. Keep a reference to the inherited event loop: garbage collection
@@ -76,7 +82,7 @@ class LoopThread:
             if self._join is not None:
                 return
             started: Future[None] = Future()
-            self._join = start_thread(lambda: self._serve(started), "pyredis-cluster")
+            self._join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
             _wait_for(started)
 
     def release(self) -> None:
@@ -129,7 +135,7 @@ class LoopThread:
         Raises RuntimeError in the thread of the loop, and if the loop does not run.
         """
         __tracebackhide__ = True
-        if self._loop is not None and asyncio._get_running_loop() is self._loop:
+        if self._loop is not None and current_loop() is self._loop:
             work.close()
             raise RuntimeError("this would wait for itself: use the asynchronous form here")
         future = self._begin(work)
@@ -180,11 +186,15 @@ class LoopThread:
             work = _after(event, work)
         return asyncio.run_coroutine_threadsafe(work, loop)
 
-    def _serve(self, started: Future[None]) -> None:
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+    def _serve(self, started: Future[None], direct: bool) -> None:
+        with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
             self._loop = loop = runner.get_loop()
-            loop.call_soon(started.set_result, None)
-            loop.run_forever()
+            with FinalizerGuard(loop.call_soon_threadsafe) as finalizers:
+                finalizers.enter()
+                if isinstance(loop, OpenLoop):
+                    loop.finalizers = finalizers
+                loop.call_soon(started.set_result, None)
+                loop.run_forever()
 
 
 async def _after(event: asyncio.Event, work: Coroutine[Any, Any, _T]) -> _T:
@@ -199,16 +209,8 @@ def _wait_for(future: Future[Any]) -> None:
         wait([future], timeout=1)
 
 
-def running_loop() -> asyncio.AbstractEventLoop:
-    """The event loop that runs in this thread. Raises RuntimeError if there is none."""
-    loop = asyncio._get_running_loop()
-    if loop is None:
-        raise RuntimeError("there is no running loop of asyncio: use `with`, and blocking forms in threads")
-    return loop
-
-
 def _refuse_in_virtual_time(work: Coroutine[Any, Any, object] | None = None) -> None:
-    if isinstance(asyncio._get_running_loop(), VirtualLoop):
+    if isinstance(current_loop(), VirtualLoop):
         if work is not None:
             work.close()
         raise RuntimeError(

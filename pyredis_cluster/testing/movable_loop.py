@@ -14,6 +14,7 @@ import math
 import time
 from collections.abc import Callable, Iterator
 from contextvars import Context
+from functools import partial
 from typing import Any, Final, TypeVarTuple, Unpack, cast
 
 from pyredis_cluster.server import real_time
@@ -25,6 +26,34 @@ _TURNS_TO_HEAR: Final = 6
 """The number of event loop iterations that one round trip (request and reply) over a socket takes."""
 
 _MOST_CANCELLED: Final = 1000
+
+
+class _Handle:
+    """What `asyncio.TimerHandle` is, with a public way to run it."""
+
+    __slots__ = ("_callback", "_loop", "_when_s")
+
+    def __init__(self, loop: MovableLoop, when_s: float, callback: Callable[[], object]) -> None:
+        self._loop, self._when_s = loop, when_s
+        self._callback: Callable[[], object] | None = callback
+
+    def when(self) -> float:
+        return self._when_s
+
+    def cancelled(self) -> bool:
+        return self._callback is None
+
+    def cancel(self) -> None:
+        if self._callback is not None:
+            self._callback = None
+            self._loop.count_cancelled()
+
+    def run(self) -> None:
+        try:
+            if self._callback is not None:
+                self._callback()
+        except Exception as error:
+            self._loop.call_exception_handler({"message": "Exception in a timer", "exception": error})
 
 
 class MovableLoop:
@@ -41,7 +70,7 @@ class MovableLoop:
         self._standing_s: float | None = None
         self._begin_ns = self._data_begin_ns = 0
         """The Unix times that correspond to loop time 0. Used only while the clock is stopped."""
-        self._timers: list[Timer] = []
+        self._timers: list[Timer[_Handle]] = []
         self._numbers = itertools.count()
         self._cancelled_count = 0
         self._wakeup: real_time.Cancellable | None = None
@@ -91,14 +120,15 @@ class MovableLoop:
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
         """Call `callback` when the servers' time reaches `when`."""
-        handle = asyncio.TimerHandle(when, callback, args, self, context)  # type: ignore[arg-type]
+        call = partial(callback, *args)
+        handle = _Handle(self, when, call if context is None else partial(context.run, call))
         heapq.heappush(self._timers, (when, next(self._numbers), handle, self.time()))
         if when < self._wakeup_s:
             self._wake_when_due()
-        return handle
+        return cast(asyncio.TimerHandle, handle)
 
-    def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """Called by asyncio when a timer is cancelled.
+    def count_cancelled(self) -> None:
+        """Note that a timer was cancelled.
 
         Cancelled timers are removed when there are many. Otherwise those set for a distant time would fill
         the memory.
@@ -106,9 +136,7 @@ class MovableLoop:
         self._cancelled_count += 1
         if self._cancelled_count > max(_MOST_CANCELLED, len(self._timers) // 2):
             self._cancelled_count = 0
-            self._timers = [
-                timer for timer in self._timers if not timer[2].cancelled() and timer[2] is not handle
-            ]
+            self._timers = [timer for timer in self._timers if not timer[2].cancelled()]
             heapq.heapify(self._timers)
 
     def _next_due_s(self) -> float:
@@ -138,14 +166,13 @@ class MovableLoop:
 
     def _fire(self, end_s: float) -> None:
         """Run the timers that are due until `end_s`, but not new timers that their callbacks set."""
-        due: list[Timer] = []
+        due: list[Timer[_Handle]] = []
         while self._next_due_s() <= end_s:
             due.append(heapq.heappop(self._timers))
         for when_s, _, handle, _ in due:
             if self._standing_s is not None:
                 self._standing_s = max(self._standing_s, when_s)
-            if not handle.cancelled():
-                handle._run()
+            handle.run()
 
     # Methods that the class `Clock` calls when a test moves time
 

@@ -57,6 +57,10 @@ _POLL_S = 0.002
 _VIRTUAL_POLL_S = 0.05
 
 
+class RealFilesError(RuntimeError):
+    """A server cannot return to its first state, because its files are in a directory of the user."""
+
+
 class Surroundings:
     """What the servers of one test share: event loop, network, clock, random numbers and log."""
 
@@ -78,7 +82,7 @@ class Surroundings:
                 self.random = loop.random
         else:
             self._movable = movable = MovableLoop(loop)
-            self.network = DirectNetwork(loop) if isinstance(loop, OpenLoop) else Network(loop)
+            self.network = DirectNetwork(loop, self._crash) if isinstance(loop, OpenLoop) else Network(loop)
             # Network faults, such as latency, also use the servers' clock.
             self.loop = self.network.loop = movable.for_servers
             self.clock = MovableClock(movable)
@@ -101,22 +105,16 @@ class Surroundings:
         """Whether the servers' time differs from that of the event loop."""
         return self._movable is not None and self._movable.was_moved
 
-    @property
-    def needs_new_start(self) -> bool:
-        """Whether a reset must start the servers again: time was moved, or a command was interrupted."""
-        return self.is_time_moved or (
-            isinstance(self.network, DirectNetwork) and self.network.was_interrupted
-        )
+    def _crash(self, error: BaseException) -> None:
+        """End all servers, so that no client sees what an interrupted command has left behind."""
+        for server in list(self.servers):
+            server.log.failure("A command was interrupted. Exiting, because its data may be damaged", error)
+            server.stopping.fail()
 
     def set_time_back(self) -> None:
-        """Set the servers' time back to that of the event loop, so that `needs_new_start` is false.
-
-        Call this only while no server runs.
-        """
+        """Set the servers' time back to that of the event loop. Call this only while no server runs."""
         if self._movable is not None:
             self._movable.set_back()
-        if isinstance(self.network, DirectNetwork):
-            self.network.was_interrupted = False
 
     def close(self) -> None:
         """Close the network and reset the servers' time. Call this after all servers have ended."""
@@ -348,7 +346,7 @@ class Node:
     def forget(self) -> None:
         """Kill the server and delete its files. Raises RuntimeError if the files are not in memory."""
         if not isinstance(self._disk, SimulatedDisk):
-            raise RuntimeError(f"the files of the server on {self.address} are real ones")
+            raise RealFilesError(f"the files of the server on {self.address} are real ones")
         self.kill()
         self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
 

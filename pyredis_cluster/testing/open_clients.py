@@ -28,6 +28,6 @@ class OpenClients:
         for client in list(self._clients):
             is_cluster = hasattr(client, "nodes_manager")
             for each in [node.redis_connection for node in client.get_nodes()] if is_cluster else [client]:
-                if each is not None and each.auto_close_connection_pool:
+                if each is not None and getattr(each, "auto_close_connection_pool", True):
                     each.connection_pool.disconnect(inuse_connections=False)
         self._kept.clear()

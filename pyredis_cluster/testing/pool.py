@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import warnings
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, Protocol, TypeVar
 
 from pyredis_cluster.testing.hosted import Hosted
 from pyredis_cluster.testing.loop_thread import SHARED, LoopThread
+from pyredis_cluster.testing.node import RealFilesError
 from pyredis_cluster.testing.server import Server
 
 
@@ -96,10 +98,16 @@ class Pool:
             servers = self._idle.pop(at)[1]
             try:
                 self.reset(servers)
-            except Exception:
-                # The previous test left the servers in a state that cannot be reset. New ones are started
-                # instead.
+            except RealFilesError:
                 self.thread.stop(servers)
+            except Exception as error:
+                self.thread.stop(servers)
+                # This test is not at fault, so it gets new servers.
+                warnings.warn(
+                    f"the servers of an earlier test could not be reset, so new ones are started: {error!r}",
+                    RuntimeWarning,
+                    stacklevel=1,
+                )
             except BaseException:
                 self.thread.stop(servers)
                 raise

@@ -32,3 +32,12 @@ class AsyncPrimaryClient(redis.asyncio.Redis):
         if isinstance(pool, AsyncSentinelConnectionPool):
             for sentinel in pool.sentinel_manager.sentinels:
                 await sentinel.aclose()
+
+    if not hasattr(redis.asyncio.Redis, "aclose"):  # redis-py 4
+
+        async def close(self, close_connection_pool: bool | None = None) -> None:
+            """Close the client and its connections, also those to the sentinels."""
+            await super().close(close_connection_pool=True)
+            pool: Any = self.connection_pool
+            for sentinel in pool.sentinel_manager.sentinels:
+                await sentinel.close()

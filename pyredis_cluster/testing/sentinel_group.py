@@ -224,7 +224,7 @@ class SentinelGroup(Hosted[Node]):
     def _is_as_at_first(self) -> bool:
         return (
             all(node.is_up for node in self.nodes)
-            and not self.surroundings.needs_new_start
+            and not self.surroundings.is_time_moved
             and self._is_ready()
             and self.primary is self.servers[0]
             and not any(sentinel.view.current_epoch for sentinel in self.sentinels)

@@ -37,7 +37,7 @@ class ServerNode(Node):
     def _reset_at_once(self) -> bool:
         if self.is_up:
             self.resume()
-        if not self.is_up or self.is_replica or self.surroundings.needs_new_start:
+        if not self.is_up or self.is_replica or self.surroundings.is_time_moved:
             return False
         # An unfinished `replace` would close the connections of the next test.
         maintenance = self.server.state.maintenance

@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, ParamSpec, Protocol, TypeVar, overload
 
+from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.simulation.program_clock import virtual_clock_functions
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
@@ -91,7 +92,7 @@ class VirtualTime:
         Raises DeadlockError if the coroutine waits for something that never happens or takes too long, and
         RuntimeError inside a running event loop.
         """
-        if asyncio._get_running_loop() is not None:
+        if current_loop() is not None:
             program.close()
             raise RuntimeError(
                 "virtual time has an event loop of its own: it cannot begin inside another one"

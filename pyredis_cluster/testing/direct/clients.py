@@ -1,4 +1,7 @@
-"""Lets clients of redis-py use direct connections. Where there is none to be had, they use TCP."""
+"""Lets clients of redis-py use direct connections. Where there is none to be had, they use TCP.
+
+The classes override private methods. A redis-py that has renamed these never calls them, and so uses TCP.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ class DirectConnection(redis.Connection):
 
     def can_read(self, timeout: float = 0) -> bool:
         """Whether data arrives within `timeout` seconds."""
-        sock: object = self._sock
+        sock: object = getattr(self, "_sock", None)
         if isinstance(sock, ClientEnd):
             return bool(sock.waiting(super().can_read, timeout))
         return super().can_read(timeout)

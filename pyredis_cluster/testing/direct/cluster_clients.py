@@ -6,11 +6,11 @@ Parsing that reply takes redis-py far longer than a usual test takes, and it is 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import redis
 import redis.asyncio
-from redis._parsers import AsyncCommandsParser
 from redis.cluster import ClusterNode
 
 from pyredis_cluster.testing.direct.clients import AsyncDirectConnection, DirectConnection, made_direct
@@ -63,25 +63,32 @@ def blocking_client(
 def asynchronous_client(cluster: Cluster, options: Mapping[str, Any]) -> redis.asyncio.RedisCluster:
     """A `redis.asyncio.RedisCluster` of `cluster` with these options."""
     client = cluster.client(**options)
-    client.commands_parser = _SharingParser(_shared_commands(cluster, redis.asyncio.RedisCluster, options))
-    if client.connection_kwargs["connection_class"] is redis.asyncio.Connection:
+    parser: Any = getattr(client, "commands_parser", None)
+    if hasattr(parser, "initialize"):
+        client.commands_parser = parser = _sharing(parser.__class__)()
+        parser.shared = _shared_commands(cluster, redis.asyncio.RedisCluster, options)
+    if getattr(client, "connection_kwargs", {}).get("connection_class") is redis.asyncio.Connection:
         client.connection_kwargs["connection_class"] = AsyncDirectConnection
         for node in client.nodes_manager.startup_nodes.values():
             node.connection_class = AsyncDirectConnection
     return client
 
 
-class _SharingParser(AsyncCommandsParser):
-    def __init__(self, commands: Commands) -> None:
-        super().__init__()
-        self._shared = commands
+@cache
+def _sharing(base: Any) -> Any:
+    """A subclass of redis-py's parser for COMMAND, which has no public name."""
 
-    async def initialize(self, node: Any = None) -> None:
-        node = node or self.node
-        if not self._shared:
-            self._shared.update(await node.execute_command("COMMAND"))
-        await super().initialize(_AnsweringNode(node, self._shared))  # type: ignore[arg-type]
-        self.node = node
+    class SharingParser(base):  # type: ignore[misc]
+        shared: Commands
+
+        async def initialize(self, node: Any = None) -> None:
+            node = node or self.node
+            if not self.shared:
+                self.shared.update(await node.execute_command("COMMAND"))
+            await super().initialize(_AnsweringNode(node, self.shared))
+            self.node: Any = node
+
+    return SharingParser
 
 
 class _AnsweringNode:
@@ -91,7 +98,7 @@ class _AnsweringNode:
         self._node, self._commands = node, commands
 
     async def execute_command(self, _name: str) -> Commands:
-        return self._commands
+        return dict(self._commands)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._node, name)

@@ -5,13 +5,17 @@ from __future__ import annotations
 import asyncio
 import os
 import selectors
-import signal
 import socket
+import sys
 import threading
 from collections.abc import Callable
+from configparser import ConfigParser
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.direct import signals
+from pyredis_cluster.testing.finalizers import FinalizerGuard
+from pyredis_cluster.testing.loops import current_loop
 
 if TYPE_CHECKING:
     from pyredis_cluster.testing.direct.network import DirectNetwork
@@ -22,14 +26,35 @@ _T = TypeVar("_T")
 _PATIENCE_S: Final = 0.005
 """How long a visitor waits for the loop's thread to finish what it is doing."""
 _MOST_CALLBACKS: Final = 4
-_ALARM_S: Final = 1.0
+_STACK_FRAMES: Final = 800
+"""The room that a server's code needs below the recursion limit."""
+_SWITCH: Final = "PYREDIS_CLUSTER_DIRECT"
+_PRIVATE_NAMES: Final = {
+    "asyncio": ("_set_running_loop",),
+    "loop": ("_ready", "_scheduled", "_write_to_self", "_make_socket_transport"),
+    "handle": ("_callback", "_run"),
+}
 
 
-def new_loop() -> asyncio.AbstractEventLoop:
-    """A loop for the servers' thread: an `OpenLoop`, except on Windows and under gevent or eventlet."""
+def is_wanted() -> bool:
+    """Whether the environment allows direct connections. Raises ValueError if it says neither yes nor no."""
+    text = os.environ.get(_SWITCH) or "yes"
+    if (wanted := ConfigParser.BOOLEAN_STATES.get(text.lower())) is None:
+        raise ValueError(f"{_SWITCH} must be yes or no, not {text!r}")
+    return wanted
+
+
+def new_loop(*, direct: bool) -> asyncio.AbstractEventLoop:
+    """A loop for the servers' thread: an `OpenLoop` if `direct` is true and this Python can have one."""
     # Only these two may be asked and changed by one thread while another one waits in them.
     is_shared = selectors.DefaultSelector.__name__ in ("EpollSelector", "KqueueSelector")
-    return OpenLoop() if is_shared and has_plain_sockets() else real_time.RealTimeLoop()
+    if direct and is_shared and has_plain_sockets() and signals.IS_SUPPORTED:
+        loop = OpenLoop()
+        owners = {"asyncio": asyncio, "loop": loop, "handle": asyncio.Handle(int, (), loop)}
+        if all(hasattr(owners[owner], name) for owner, names in _PRIVATE_NAMES.items() for name in names):
+            return loop
+        loop.close()
+    return real_time.RealTimeLoop()
 
 
 def has_plain_sockets() -> bool:
@@ -44,6 +69,8 @@ class OpenLoop(asyncio.SelectorEventLoop):
     """
 
     time = staticmethod(real_time.monotonic)
+    finalizers: FinalizerGuard
+    """Set by the owner of the loop before it runs."""
     _ready: Any
     _scheduled: list[asyncio.TimerHandle]
     _write_to_self: Callable[[], None]
@@ -58,6 +85,7 @@ class OpenLoop(asyncio.SelectorEventLoop):
         super().__init__(self._sockets)
         self.set_debug(False)  # The debug mode refuses calls from other threads.
         self._process_id = os.getpid()
+        self._main_thread_id = threading.main_thread().ident
         self.is_visited = False
         """Whether the code that reads this runs in the thread of a visitor."""
         self.networks: dict[Address, DirectNetwork] = {}
@@ -70,41 +98,62 @@ class OpenLoop(asyncio.SelectorEventLoop):
         finally:
             self._turn.acquire()
 
-    def visit(self, work: Callable[..., _T], *arguments: object) -> _T | None:
-        """Call `work` in this thread and return its result. Returns None if the loop has work of its own.
+    def may_visit(self) -> bool:
+        """Whether the servers' code can run here without being cut short by an exception from outside.
 
-        That work comes first, so that all events keep their order.
+        Libraries for time limits throw exceptions into threads other than the main one, at any moment.
         """
-        outer = asyncio._get_running_loop()
-        # The handler of an alarm would run, and raise its exception, in the middle of a server's code.
-        is_alarm_near = 0 < signal.getitimer(signal.ITIMER_REAL)[0] < _ALARM_S
-        if outer is self or is_alarm_near or os.getpid() != self._process_id:
-            return None
+        if (
+            threading.get_ident() != self._main_thread_id
+            or os.getpid() != self._process_id
+            or self.is_visited
+        ):
+            return False
         try:
-            if not self._turn.acquire(True, _PATIENCE_S) or self._ready or self._events(0):
+            sys._getframe(max(sys.getrecursionlimit() - _STACK_FRAMES, 0))
+        except ValueError:  # The stack is not that deep.
+            return signals.can_postpone()
+        return False
+
+    def visit(self, work: Callable[..., _T], *arguments: object) -> _T | None:
+        """Call `work` in this thread and return its result, unless `may_visit` is false or the loop has work.
+
+        The result is None then. The loop's own work comes first, so that all events keep their order.
+        Handlers of signals and finalizers run only after `work`.
+        """
+        return signals.postponing(self._take_turn, work, arguments) if self.may_visit() else None
+
+    def _take_turn(self, work: Callable[..., _T], arguments: tuple[object, ...]) -> _T | None:
+        self.finalizers.enter()
+        try:
+            if not self._turn.acquire(True, _PATIENCE_S):
                 return None
-            timers = self._scheduled
-            first = timers[0] if timers else None
             try:
-                self.is_visited = True
-                asyncio._set_running_loop(self)
-                return work(*arguments)
+                return None if self._ready or self._events(0) else self._act_as_loop(work, arguments)
             finally:
-                self.is_visited = False
-                asyncio._set_running_loop(outer)
-                if self._ready or (timers and timers[0] is not first):
-                    self._write_to_self()
-        finally:
-            # Try to release the lock in any case, because Ctrl-C may come right after `acquire`.
-            try:  # noqa: SIM105
                 self._turn.release()
-            except RuntimeError:
-                pass
+        finally:
+            self.finalizers.leave()
+
+    def _act_as_loop(self, work: Callable[..., _T], arguments: tuple[object, ...]) -> _T:
+        outer, timers = current_loop(), self._scheduled
+        first = timers[0] if timers else None
+        try:
+            self.is_visited = True
+            asyncio._set_running_loop(self)
+            return work(*arguments)
+        finally:
+            self.is_visited = False
+            asyncio._set_running_loop(outer)
+            if self._ready or (timers and timers[0] is not first):
+                self._write_to_self()
 
     def visit_soon(self, work: Callable[..., _T], *arguments: object) -> _T | None:
         """Like `visit`, but give the loop a few milliseconds to finish its own work."""
         end_s = real_time.monotonic() + _PATIENCE_S
-        while (result := self.visit(work, *arguments)) is None and real_time.monotonic() < end_s:
+        while (result := self.visit(work, *arguments)) is None:
+            if real_time.monotonic() > end_s or not self.may_visit():
+                break
             os.sched_yield()
         return result
 

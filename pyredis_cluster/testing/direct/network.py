@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 import socket
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, Literal
-from weakref import WeakValueDictionary
+from weakref import ref
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS
 from pyredis_cluster.execution.session import Session
@@ -19,6 +20,7 @@ from pyredis_cluster.server.net.network import Network, ProtocolFactory
 from pyredis_cluster.server.replication.stream import ReplicationStream
 from pyredis_cluster.testing.direct.loop import OpenLoop
 from pyredis_cluster.testing.direct.sockets import Address, ClientEnd, ServerEnd
+from pyredis_cluster.testing.loops import current_loop
 
 _CLIENT_PORTS: Final = range(10_000, 32_768)
 """The ports that clients seem to have. Systems give higher ones to real connections."""
@@ -33,14 +35,15 @@ class DirectNetwork(Network):
 
     has_local_replicas = True  # so that a write need not wake the loop's thread
 
-    def __init__(self, loop: OpenLoop) -> None:
+    def __init__(self, loop: OpenLoop, interrupted: Callable[[BaseException], None]) -> None:
+        """`interrupted` gets an exception that has ended a command halfway in spite of all precautions."""
         super().__init__(loop)
         self.open_loop = loop
-        self.was_interrupted = False
-        """Whether an exception such as KeyboardInterrupt has ended a server's command halfway."""
+        self._interrupted = interrupted
         self._listeners: dict[Address, tuple[socket.socket, ProtocolFactory]] = {}
         self._ports = itertools.cycle(_CLIENT_PORTS)
-        self._ends: WeakValueDictionary[int, ServerEnd] = WeakValueDictionary()
+        self._ends: dict[int, ref[ServerEnd]] = {}
+        """By port. Without callbacks, in which the exception of a signal's handler would get lost."""
 
     def accept(
         self, listener: socket.socket, factory: ProtocolFactory, failed: Callable[[OSError], None]
@@ -56,28 +59,34 @@ class DirectNetwork(Network):
 
     def connect_directly(self, address: Address) -> ClientEnd | None:
         """A client's socket to the server at `address`. None if that server cannot accept it right now."""
+        self._refuse_inside()
         return self.open_loop.visit_soon(self._pair, address) or None
+
+    def _refuse_inside(self) -> None:
+        if current_loop() is self.open_loop:
+            raise RuntimeError("a client is used in the middle of a server's work, and would wait for ever")
 
     def _pair(self, address: Address) -> ClientEnd | Literal[False]:
         listener, factory = self._listeners[address]
         if not self.open_loop.is_reading(listener):
             return False
-        port = next(port for port in self._ports if port not in self._ends)
+        port = next(port for port in self._ports if port not in self._ends or self._ends[port]() is None)
         near, far = socket.socketpair()
-        served = self._ends[port] = ServerEnd(far, address, (address[0], port))
+        served = ServerEnd(far, address, (address[0], port))
+        self._ends[port] = ref(served)
         client = ClientEnd(near, served)
         protocol: Any = factory()
         transport = self.open_loop.open_transport(served, protocol)
         connection: Any = protocol.get_protocol() if isinstance(protocol, FaultyConnection) else protocol
         client.hand_over = partial(self._hand_over, transport, served, connection.session)
+        client.ask_for_kept = partial(self._call_soon, served.release_kept)
         client.hang_up = partial(self._hang_up, transport)
         return client
 
     def _hand_over(
         self, transport: asyncio.Transport, served: ServerEnd, session: Session | None, data: bytes
     ) -> bool | None:
-        if asyncio._get_running_loop() is self.open_loop:
-            raise RuntimeError("a signal handler or finalizer uses a client in the middle of a server's work")
+        self._refuse_inside()
         if session is None or session.gate & GATE_FAULTS:
             return False  # A fault changes the reply at once, but a visit leaves long scripts to the loop.
         return 0 < len(data) <= _MOST_BYTES and self.open_loop.visit(self._deliver, transport, served, data)
@@ -89,13 +98,16 @@ class DirectNetwork(Network):
             served.may_keep = True
             transport.get_protocol().data_received(bytes(data))
             self.open_loop.run_callbacks_of(_SENDERS)
-        except BaseException:
-            self.was_interrupted = True
-            transport.abort()
+        except BaseException as error:
+            self._interrupted(error)
             raise
         finally:
             served.may_keep = False
         return True
+
+    def _call_soon(self, callback: Callable[[], None]) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop has ended.
+            self.open_loop.call_soon_threadsafe(callback)
 
     def _hang_up(self, transport: asyncio.Transport) -> None:
         if not transport.is_closing():

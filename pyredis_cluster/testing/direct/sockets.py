@@ -2,13 +2,15 @@
 
 Requests are offered to a function before they go into the socket. A short reply is kept in memory as long as
 the client neither waits for its socket nor has asked for the file descriptor, with which it could wait.
+
+The two ends share no lock. A finalizer or a signal's handler could run while the client held it, send a
+command, and wait for a server that waits for the lock.
 """
 
 from __future__ import annotations
 
 import contextlib
 import socket
-import threading
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
@@ -49,36 +51,34 @@ class ServerEnd(_End):
         self.setblocking(False)
         self.may_keep = False
         """Whether the client's own thread is running the server, so that it will soon ask for the reply."""
-        self.lock = threading.RLock()
-        """Guards the three attributes below, which the client's end uses, too."""
-        self.kept = b""
-        self.unread_bytes = 0
-        """How much data is in the socket."""
+        self.kept: list[bytes] = []
+        """At most one reply. It belongs to the end that pops it."""
+        self.sent_bytes = self.read_bytes = 0
+        """How much data the server has put into the socket, and how much the client has taken from it."""
         self.watchers = 0
         """How many calls wait for the client's socket; one more once its file descriptor is known."""
 
     def send(self, data: Any, flags: int = 0) -> int:
-        with self.lock:
-            is_in_use = self.kept or self.unread_bytes or self.watchers
-            if is_in_use or not self.may_keep or len(data) > _MOST_KEPT_BYTES:
-                return self.sendmsg([data])
-            self.kept = bytes(data)
-            return len(data)
+        is_in_use = self.kept or self.sent_bytes != self.read_bytes or self.watchers
+        if is_in_use or not self.may_keep or len(data) > _MOST_KEPT_BYTES:
+            return self.sendmsg([data])
+        self.kept.append(bytes(data))
+        if self.watchers:  # Another thread has just begun to wait.
+            self.release_kept()
+        return len(data)
 
     def sendmsg(self, buffers: Iterable[Any], *_: Any) -> int:
-        with self.lock:
-            self.release_kept()
-            size = super().sendmsg(buffers)
-            self.unread_bytes += size
-            return size
+        self.release_kept()
+        size = super().sendmsg(buffers)
+        self.sent_bytes += size
+        return size
 
     def release_kept(self) -> None:
-        """Put the kept reply into the socket."""
-        with self.lock:
-            if self.kept:
-                with contextlib.suppress(OSError):  # The client has left.
-                    self.unread_bytes += super().send(self.kept)
-                self.kept = b""
+        """Put the kept reply into the socket. Only the server may call this."""
+        if self.kept:
+            with contextlib.suppress(IndexError, OSError):  # The client has just taken it, or has left.
+                size = super().send(self.kept.pop())
+                self.sent_bytes += size
 
     def shutdown(self, how: int) -> None:
         self.release_kept()
@@ -94,6 +94,8 @@ class ClientEnd(_End):
 
     hand_over: Callable[[bytes], bool | None]
     """Lets the server run requests at once. Returns whether it did."""
+    ask_for_kept: Callable[[], None]
+    """Makes the server put the kept reply into the socket soon."""
     hang_up: Callable[[], object]
     """Tells the server at once, if possible, that the client closes the connection."""
 
@@ -140,37 +142,33 @@ class ClientEnd(_End):
         return size
 
     def _take(self, most_bytes: int, flags: int) -> bytes:
-        peer = self._peer
-        with peer.lock:
-            if flags or len(peer.kept) > most_bytes:
-                return b""
-            data, peer.kept = peer.kept, b""
-            return data
+        kept = self._peer.kept
+        try:
+            return kept.pop() if kept and not flags and len(kept[0]) <= most_bytes else b""
+        except IndexError:  # The server has just put it into the socket.
+            return b""
 
     def _count(self, size: int, flags: int) -> None:
-        with self._peer.lock:
-            self._peer.unread_bytes -= 0 if flags & socket.MSG_PEEK else size
+        self._peer.read_bytes += 0 if flags & socket.MSG_PEEK else size
 
     def waiting(self, wait: Callable[..., Any], *arguments: object) -> Any:
         """Call `wait`, which may wait for this socket, and does not keep its file descriptor."""
-        peer = self._peer
-        with peer.lock:
-            peer.watchers += 1
-            if peer.kept:
-                peer.release_kept()
+        self._watch()
         try:
             self._is_polled = True
             return wait(*arguments)
         finally:
             self._is_polled = False
-            with peer.lock:
-                peer.watchers -= 1
+            self._peer.watchers -= 1
+
+    def _watch(self) -> None:
+        self._peer.watchers += 1
+        if self._peer.kept:
+            self.ask_for_kept()
 
     def fileno(self) -> int:
         if not self._is_polled:
-            with self._peer.lock:
-                self._peer.watchers += 1
-                self._peer.release_kept()
+            self._watch()
         return super().fileno()
 
     def shutdown(self, how: int) -> None:
@@ -179,5 +177,7 @@ class ClientEnd(_End):
         super().shutdown(how)
 
     def close(self) -> None:
-        self.hang_up()
-        super().close()
+        try:
+            self.hang_up()
+        finally:
+            super().close()

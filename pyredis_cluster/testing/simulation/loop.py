@@ -25,7 +25,7 @@ _SOON_S = 1e-9
 
 _LONG_S = 1.0
 
-Timer = tuple[float, int, asyncio.TimerHandle, float]
+Timer = tuple[float, int, _T, float]
 """A timer: when it is due, its number among all timers, its callback, and when it was set."""
 
 
@@ -47,7 +47,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         self._now_s = 0.0
         # Keep timers in a separate heap. The timer heap of asyncio is slow, because it compares timers with a
         # Python method.
-        self._timers: list[Timer] = []
+        self._timers: list[Timer[asyncio.TimerHandle]] = []
         self._numbers = itertools.count()
         self.limit_s = math.inf
         """The virtual time at which a program fails if it has not ended."""
@@ -135,7 +135,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         super().close()
 
 
-def next_long_timer_s(timers: Iterable[Timer]) -> float:
+def next_long_timer_s(timers: Iterable[Timer[Any]]) -> float:
     """When the next long timer (set more than a second ahead) is due; infinity if there is none.
 
     Shorter timers are ignored: they are for the work that servers repeat many times a second.

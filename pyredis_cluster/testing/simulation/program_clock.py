@@ -6,7 +6,6 @@ Clients measure timeouts, retries and the age of their data by `time.monotonic()
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import functools
 import sys
@@ -15,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from pyredis_cluster.testing.loops import current_loop
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
 _VIRTUAL: Final[dict[str, Callable[[ProgramLoop], float]]] = {
@@ -30,7 +30,7 @@ def _replacement(real: Callable[[], float], virtual: Callable[[ProgramLoop], flo
 
     @functools.wraps(real)
     def read() -> float:
-        loop = asyncio._get_running_loop()
+        loop = current_loop()
         return virtual(loop) if isinstance(loop, ProgramLoop) else real()
 
     # Like the built-in function, it must not become a method in a class with `clock = time.monotonic`.

@@ -6,7 +6,6 @@ import asyncio
 import gc
 import os
 import select
-import signal
 import socket
 import sys
 import threading
@@ -21,6 +20,7 @@ from redis.retry import Retry
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.testing.direct.clients import connect_directly
+from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 from tests.support.wire import RawClient, direct_client
 
@@ -67,6 +67,17 @@ def test_most_requests_run_in_the_thread_of_their_client(redis_server, threads):
     with redis_server.client() as client:
         assert [client.incr("n") for _ in range(100)] == list(range(1, 101))
     assert threads.count(threading.get_ident()) > 50
+
+
+def test_a_variable_turns_direct_connections_off(monkeypatch):
+    monkeypatch.setenv("PYREDIS_CLUSTER_DIRECT", "no")
+    thread = LoopThread()
+    thread.hold()
+    assert thread.open_loop is None
+    thread.release()
+    monkeypatch.setenv("PYREDIS_CLUSTER_DIRECT", "never")
+    with pytest.raises(ValueError, match="PYREDIS_CLUSTER_DIRECT must be yes or no, not 'never'"):
+        thread.hold()
 
 
 def test_a_client_that_connects_by_address_keeps_its_socket(redis_server, threads):
@@ -144,14 +155,17 @@ def test_replies_keep_their_order_whatever_their_size(redis_server):
         assert [client.read().split()[1] for _ in values] == values
 
 
-def test_a_request_does_not_overtake_what_came_through_a_socket(redis_server):
+def test_a_request_does_not_overtake_what_came_through_a_socket(redis_server, threads):
+    """Two requests that both wait in sockets may run in any order, as in Redis."""
     with raw(redis_server) as direct, RawClient(redis_server.port) as plain:
         plain.call("PING")
         for number in range(1, 200):
             plain.send("INCR", "n")
             if sys.platform != "linux":  # where data is on its way for a moment after it was sent
                 assert select.select([plain._socket], [], [], 10)[0]
-            assert direct.ask("GET", "n").value == b"%d" % number
+            threads.clear()
+            seen = direct.ask("GET", "n").value
+            assert seen == b"%d" % number or threading.get_ident() not in threads
             plain.read()
 
 
@@ -217,31 +231,6 @@ def test_the_first_write_to_a_closed_connection_succeeds_as_over_tcp(redis_serve
         sock.sendall(b"PING\r\n")
         with pytest.raises(BrokenPipeError):
             sock.sendall(b"PING\r\n")
-
-
-def test_a_server_whose_command_was_interrupted_starts_again_for_the_next_test(monkeypatch):
-    here, received = threading.get_ident(), ClientConnection.data_received
-
-    def interrupt(connection, data):
-        if threading.get_ident() == here:
-            raise KeyboardInterrupt
-        received(connection, data)
-
-    with Server() as server, raw(server) as client:
-        first = server.run("INFO", "server").split(b"run_id:")[1][:40]
-        with monkeypatch.context() as patch:
-            patch.setattr(ClientConnection, "data_received", interrupt)
-            with pytest.raises(KeyboardInterrupt):
-                wait_until(lambda: not client.call("PING"))
-        server.reset()
-        assert first not in server.run("INFO", "server")
-
-
-def test_no_command_runs_in_a_thread_whose_alarm_is_about_to_ring(redis_server, threads, monkeypatch):
-    with raw(redis_server) as client:
-        monkeypatch.setattr(signal, "getitimer", lambda _: (0.5, 0.0))
-        assert client.call("PING") == b"+PONG\r\n"
-    assert threading.get_ident() not in threads
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

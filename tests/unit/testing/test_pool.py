@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from pyredis_cluster import Server
 from pyredis_cluster.testing.pool import Pool
 
 
@@ -56,9 +57,17 @@ def test_two_at_once_are_two(pool: Pool) -> None:
 def test_one_that_cannot_be_reset_is_replaced(pool: Pool) -> None:
     with pool.lend(Servers, {"resets": False}) as first:
         pass
-    with pool.lend(Servers, {"resets": False}) as second:
+    warned = pytest.warns(RuntimeWarning, match="could not be reset")
+    with warned, pool.lend(Servers, {"resets": False}) as second:
         assert second is not first
     assert first.done == ["start", "reset", "stop"]
+
+
+def test_a_dead_server_with_real_files_is_replaced_without_a_warning(pool: Pool, tmp_path) -> None:
+    for _ in range(2):
+        with pool.lend(Server, {"config": {"dir": tmp_path}}) as server:
+            assert server.nodes[0].is_up
+            pool.thread.call(server.nodes[0].kill)
 
 
 def test_those_wanted_longest_ago_make_room(pool: Pool) -> None:

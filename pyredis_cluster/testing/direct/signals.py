@@ -1,0 +1,54 @@
+"""Keeps the handlers of signals out of the servers' code while that runs in the main thread.
+
+Python calls a handler between any two instructions. If it raised an exception there, a command or a
+transaction would be done by half. Blocking the signal does not help, since another thread would take it.
+"""
+
+from __future__ import annotations
+
+import signal
+import sys
+from collections.abc import Callable
+from types import FrameType
+from typing import Any, Final, TypeVar
+
+_T = TypeVar("_T")
+
+_signal: Final[Any] = sys.modules.get("_signal")
+"""The module behind `signal`, whose own functions would take longer than a command."""
+IS_SUPPORTED: Final = all(hasattr(_signal, name) for name in ("signal", "getsignal", "SIGALRM"))
+_OTHERS: Final = tuple(
+    int(number)
+    for number in signal.valid_signals()
+    if getattr(number, "name", "") not in ("SIGINT", "SIGALRM")
+)
+
+
+def can_postpone() -> bool:
+    """Whether no signal has a handler in Python but SIGINT and SIGALRM, which any test run may have."""
+    return not any(map(callable, map(_signal.getsignal, _OTHERS)))
+
+
+def postponing(work: Callable[..., _T], *arguments: object) -> _T:
+    """In the main thread, call `work`. The handlers of SIGINT and SIGALRM run, and raise, only after it."""
+    result: _T = _postponing(_signal.SIGALRM, _postponing, _signal.SIGINT, work, *arguments)
+    return result
+
+
+def _postponing(number: int, work: Callable[..., _T], *arguments: object) -> _T:
+    handler = _signal.getsignal(number)
+    if not callable(handler):
+        return work(*arguments)
+    frames: list[FrameType | None] = []
+    try:
+        _signal.signal(number, lambda _, frame: frames.append(frame))
+        return work(*arguments)
+    finally:
+        try:
+            _signal.signal(number, handler)
+        except BaseException:  # of the other signal's handler, which may have run first
+            _signal.signal(number, handler)
+            raise
+        finally:
+            if frames:
+                handler(number, frames[0])

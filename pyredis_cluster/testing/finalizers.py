@@ -1,0 +1,111 @@
+"""Keeps the finalizers of a test's objects out of the servers' code.
+
+The garbage collector runs in whichever thread allocates an object, and calls `__del__` there. If that sends a
+command while the servers' code is interrupted, it waits for ever. Turning the collector off would change a
+setting that the test's threads see. So a collection that begins in the servers' code runs, but finds nothing:
+a callback holds all objects until it is over. A later collection in another thread frees them.
+
+No other thread may run while they are held. It would make new garbage, or find a reference too many on a
+tuple that it is building. Python changes threads only in Python code, when a function or loop begins and
+after a call. So the last callback before the collection takes the objects, and the first one after it, which
+is a function in C, lets them go.
+"""
+
+from __future__ import annotations
+
+import gc
+import operator
+import sys
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.server import real_time
+
+if TYPE_CHECKING:
+    from threading import local as _ThreadLocal  # noqa: N812
+else:
+    _ThreadLocal = real_time.unpatched("threading", "local")
+
+_CALLBACKS: Final[list[object]] = getattr(gc, "callbacks", [])  # PyPy has none.
+_OLDEST: Final = 2
+_GROWTH: Final = 1.25
+"""By how much the memory must have grown before all objects are collected again, as in Python's own rule."""
+
+
+class _Callback(_ThreadLocal):
+    """An entry of `gc.callbacks` that calls the `hook` of the present thread.
+
+    Without a hook it runs no Python code, in which the exception of a signal's handler would get lost.
+    """
+
+    hook: Callable[[str, dict[str, int]], object] = operator.is_
+    __call__ = property(operator.attrgetter("hook"))
+
+
+class FinalizerGuard:
+    """A context in which the garbage collector frees nothing in threads that are between `enter` and `leave`.
+
+    `call_soon` lets the servers' thread call a function. Any thread may use it.
+    """
+
+    def __init__(self, call_soon: Callable[[Callable[[], None]], object]) -> None:
+        self._call_soon = call_soon
+        self._callback = _Callback()
+        self._held: dict[str, object] = {}
+        self._release = self._held.__setitem__
+        """As a callback, it overwrites what is held under the name of the phase."""
+        self._live_blocks = 0
+        self._is_collecting = False
+        self._join: Callable[[], object] = lambda: None
+
+    def __enter__(self) -> FinalizerGuard:
+        _CALLBACKS.insert(0, self._release)
+        _CALLBACKS.append(self._callback)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for callback in (self._callback, self._release):
+            while callback in _CALLBACKS:
+                _CALLBACKS.remove(callback)
+        self._join()
+
+    def enter(self) -> None:
+        """Note that this thread runs the servers' code from now on."""
+        self._callback.hook = self._hold
+
+    def leave(self) -> None:
+        """Undo `enter`."""
+        self._callback.hook = operator.is_
+
+    def _hold(self, phase: str, info: dict[str, int]) -> None:
+        if phase != "start" or self._release not in _CALLBACKS:
+            return
+        if _CALLBACKS[-1] is not self._callback:
+            # Move to the end, to be called again. Python is going through the list, so leave no gap.
+            _CALLBACKS[_CALLBACKS.index(self._callback)] = self._release
+            _CALLBACKS.append(self._callback)
+            return
+        # The collector of Python 3.14.0 has no third threshold, and looks at some old objects every time.
+        oldest = info["generation"] if gc.get_threshold()[_OLDEST] else _OLDEST
+        is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
+        if is_due and not self._is_collecting:
+            self._is_collecting = True
+            self._call_soon(self._collect_elsewhere)
+        (self._held["stop"],) = _objects_up_to(oldest)  # Unpacking is no call.
+
+    def _collect_elsewhere(self) -> None:
+        """Free the garbage in a new thread. The test's own threads may all be waiting."""
+
+        def collect() -> None:
+            gc.collect()
+            self._live_blocks, self._is_collecting = sys.getallocatedblocks(), False
+
+        self._join = real_time.start_thread(collect, "pyredis-cluster collector")
+
+
+def _objects_up_to(generation: int) -> Iterator[list[object]]:
+    """Yields one list, which is made in C when it is asked for, and does not contain itself."""
+    if generation == _OLDEST:
+        return map(gc.get_objects, [None])
+    youngest = map(gc.get_objects, [0])
+    return map(operator.add, map(gc.get_objects, [1]), youngest) if generation else youngest

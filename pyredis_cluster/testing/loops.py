@@ -1,0 +1,21 @@
+"""Finds the event loop of the present thread."""
+
+from __future__ import annotations
+
+import asyncio
+
+
+def current_loop() -> asyncio.AbstractEventLoop | None:
+    """The event loop that runs in this thread, if any."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def running_loop() -> asyncio.AbstractEventLoop:
+    """The event loop that runs in this thread. Raises RuntimeError if there is none."""
+    loop = current_loop()
+    if loop is None:
+        raise RuntimeError("there is no running loop of asyncio: use `with`, and blocking forms in threads")
+    return loop

@@ -1,0 +1,214 @@
+"""Signals, a deep stack and finalizers in the test's process do not reach into a server's work."""
+
+import _thread
+import gc
+import signal
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from pyredis_cluster import Server
+from pyredis_cluster.keyspace.database import Database
+from pyredis_cluster.testing.loop_thread import SHARED
+from tests.support.program import wait_until
+
+ONCE = {"retry": Retry(NoBackoff(), 0), "socket_timeout": 5}
+needs_direct = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections")
+
+
+class TooLateError(Exception):
+    pass
+
+
+@pytest.fixture
+def midway(monkeypatch):
+    """A list of functions. The server calls and removes the first one in the middle of each write."""
+    accidents, changed = [], Database.changed
+
+    def change(*arguments):
+        if accidents:
+            accidents.pop(0)()
+        changed(*arguments)
+
+    monkeypatch.setattr(Database, "changed", change)
+    return accidents
+
+
+def transfer(client):
+    client.pipeline().incr("debit").incr("credit").execute()
+
+
+def balance(server):
+    return [int(each or 0) for each in server.run("MGET", "debit", "credit")]
+
+
+def is_direct(client, midway):
+    """Whether any of some writes runs in this thread."""
+    threads = []
+    for _ in range(50):
+        midway.append(lambda: threads.append(threading.get_ident()))
+        client.incr("key")
+        if threading.get_ident() in threads:
+            return True
+        client.connection_pool.disconnect()
+    return False
+
+
+@needs_direct
+@pytest.mark.parametrize("error", [TooLateError, KeyboardInterrupt])
+@pytest.mark.parametrize("name", ["SIGINT", "SIGALRM", "SIGUSR1"])
+def test_a_handler_raises_in_the_caller_and_the_transaction_runs_once(redis_server, midway, name, error):
+    def handle(*_):
+        raise error
+
+    def interrupted_transfer():
+        midway.append(lambda: _thread.interrupt_main(number))
+        transfer(client)
+        wait_until(lambda: False)
+
+    number, client = getattr(signal, name), redis_server.client()
+    before = signal.signal(number, handle)
+    try:
+        for count in range(1, 6):
+            client.ping()
+            with pytest.raises(error):
+                interrupted_transfer()
+            assert balance(redis_server) == [count, count]
+            assert signal.getsignal(number) is handle
+    finally:
+        signal.signal(number, before)
+
+
+@needs_direct
+def test_a_handler_may_use_a_client(redis_server, midway):
+    client, seen = redis_server.client(**ONCE), []
+    before = signal.signal(signal.SIGALRM, lambda *_: seen.append(client.mget("debit", "credit")))
+    try:
+        assert is_direct(client, midway)
+        midway.append(lambda: _thread.interrupt_main(signal.SIGALRM))
+        transfer(client)
+        wait_until(lambda: seen)
+    finally:
+        signal.signal(signal.SIGALRM, before)
+    assert seen == [[b"1", b"1"]]
+
+
+def test_threads_into_which_exceptions_may_be_thrown_run_no_server_code(redis_server, midway):
+    with ThreadPoolExecutor(1) as pool:
+        assert not pool.submit(is_direct, redis_server.client(), midway).result()
+
+
+@needs_direct
+def test_a_server_whose_command_was_cut_short_all_the_same_shows_no_data(midway):
+    def interrupt():
+        if threading.current_thread() is threading.main_thread():
+            raise KeyboardInterrupt
+
+    def try_transfers():
+        for _ in range(100):
+            midway.append(interrupt)
+            transfer(client)
+            client.connection_pool.disconnect()
+
+    with Server() as server, server.client(**ONCE) as client:
+        with pytest.raises(KeyboardInterrupt):
+            try_transfers()
+        assert not server.is_up
+        assert "A command was interrupted" in "".join(server.log)
+        server.reset()
+        assert client.dbsize() == 0
+
+
+def test_transactions_run_whole_near_the_recursion_limit(redis_server):
+    client = redis_server.client(**ONCE)
+
+    def descend(room):
+        """Go down to the limit, and try a transfer at each level on the way back."""
+        with suppress(RecursionError):
+            room = descend(room)
+        if room < 40:
+            with suppress(RecursionError):
+                client.pipeline().incr("debit").eval("return 1", 0).incr("credit").execute()
+        return room + 1
+
+    client.ping()
+    descend(0)
+    debit, credit = balance(redis_server)
+    assert debit == credit > 0
+    assert "RecursionError" not in "".join(redis_server.log)
+
+
+class Lock:
+    """Garbage that only the collector finds, and that sends a command then."""
+
+    def __init__(self, client, replies):
+        self.client, self.replies, self.cycle = client, replies, self
+
+    def __del__(self):
+        self.replies.append(self.client.mget("debit", "credit"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("generation", [0, 1, 2])
+@pytest.mark.parametrize("by_url", [False, True])
+def test_a_finalizer_may_send_a_command(redis_server, midway, by_url, generation):
+    client = redis.Redis.from_url(redis_server.url, **ONCE) if by_url else redis_server.client(**ONCE)
+    replies = []
+    with client:
+        client.ping()
+        midway.append(lambda: Lock(client, replies) and gc.collect(generation))
+        transfer(client)
+        wait_until(lambda: replies or (gc.collect() and replies))
+    assert replies == [[b"1", b"1"]]
+
+
+@pytest.mark.slow
+def test_garbage_is_freed_while_only_the_servers_run(midway, monkeypatch):
+    monkeypatch.setattr("pyredis_cluster.testing.finalizers._GROWTH", 0)
+    freed = threading.Event()
+
+    class Garbage:
+        def __del__(self):
+            freed.set()
+
+    def litter():
+        garbage = Garbage()
+        garbage.cycle = garbage
+        del garbage
+        gc.collect()
+
+    with Server() as server:
+        midway.append(litter)
+        server.run("INCR", "key")
+        assert freed.wait(10)
+
+
+@pytest.mark.slow
+def test_collections_in_the_servers_thread_do_not_disturb_other_threads(request):
+    """This thread builds tuples, and drops objects whose finalizers must run here and at once."""
+    freed = []
+
+    class Handle:
+        def __del__(self):
+            freed.append(threading.get_ident())
+
+    def collect():
+        for generation in (0, 1, 2) * 3:
+            gc.collect(generation)
+
+    def later_callback(*_):
+        pass
+
+    with Server(), ThreadPoolExecutor(1) as pool:
+        gc.callbacks.append(later_callback)
+        request.addfinalizer(lambda: gc.callbacks.remove(later_callback))
+        collecting = pool.submit(SHARED.call, collect)
+        while not collecting.done():
+            tuple(Handle() for _ in range(50))
+    assert set(freed) == {threading.get_ident()}
