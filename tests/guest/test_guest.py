@@ -103,6 +103,18 @@ def test_no_global_setting_changes() -> None:
     python(HERE / "global_state.py")
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        *(f"redis {name}" for name in ("_parsers", "_sock", "_connect", "_connection_arguments")),
+        *(f"asyncio {name}" for name in ("_ready", "_scheduled", "_write_to_self", "_make_socket_transport")),
+        *(f"asyncio {name}" for name in ("_get_running_loop", "_set_running_loop", "_callback", "_run")),
+    ],
+)
+def test_servers_work_without_a_private_name_of_another_package(name: str) -> None:
+    python(HERE / "without_private_names.py", *name.split())
+
+
 def test_the_plugin_imports_nothing_that_gevent_must_patch_first() -> None:
     program = """
 import sys, pytest

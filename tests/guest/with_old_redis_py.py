@@ -1,0 +1,38 @@
+"""Each kind of client with the oldest redis-py that the package allows. `.ci/pythons` runs these tests."""
+
+import subprocess
+import sys
+
+import pytest
+import redis
+
+
+def test_the_installation_has_kept_the_version():
+    assert redis.VERSION < (5,)
+
+
+@pytest.mark.asyncio
+async def test_asynchronous_clients(async_redis_server, async_redis_cluster, async_redis_sentinel):
+    for servers in (async_redis_server, async_redis_cluster, async_redis_sentinel):
+        async with servers.client() as client:
+            assert await client.incr("n") == 1
+
+
+def test_a_slot_moves_and_a_replica_takes_over(redis_cluster):
+    client = redis_cluster.client()
+    client.set("key", "value")
+    migration = redis_cluster.half_migrate("key", moved=1)
+    with pytest.raises(redis.exceptions.AskError):
+        migration.source.client().get("key")
+    migration.finish()
+    redis_cluster.fail_over(redis_cluster.replicas_for("key")[0])
+    assert client.get("key") == b"value"
+
+
+@pytest.mark.redis_cluster(config={"requirepass": "secret"}, tls=True)
+def test_the_cluster_commands(redis_cluster):
+    node = redis_cluster.nodes[0]
+    files = node.certificates
+    tls = "--tls", "--cacert", files.ca, "--cert", files.client, "--key", files.client_key
+    check = sys.executable, "-m", "pyredis_cluster", "cluster", "check", node.address, "-a", "secret", *tls
+    assert "All 16384 slots covered" in subprocess.check_output(check, text=True)
