@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Sequence
 from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
 
 import click
 
@@ -45,11 +48,24 @@ def _compare(populations: Sequence[Population], case: Case) -> tuple[bool, list[
     return True, costs
 
 
+def _loading() -> list[str]:
+    files = (
+        sorted(Path(directory).glob("*.so")) if (directory := os.environ.get("PYREDIS_TEST_MODULES")) else []
+    )
+    if not files:
+        raise click.ClickException("PYREDIS_TEST_MODULES must name a directory with the real modules")
+    return [word for file in files for word in ("--loadmodule", str(file))]
+
+
 def _population(program: Program, real: Program, names: Sequence[str], size: int) -> Population:
     settings = [SETTINGS[name] for name in names]
     # Periodic tasks take time for each client. With `hz 1` they rarely fall into a measurement.
     options = ["--hz", "1"] + [word for setting in settings for word in setting.options.split()]
+    if "modules" in names:
+        options += _loading() if program is real else ["--modules", "all"]
     replica = real if "replica" in names else None
+    if replica and "modules" in names:
+        replica = replace(real, argv=(*real.argv, *_loading()))
     return Population(
         Contender("", program, *options, cluster="cluster" in names, replica=replica), settings, size
     )

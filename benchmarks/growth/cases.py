@@ -14,6 +14,11 @@ TAG = "{k}"
 """Replaces `@`. It puts keys into one slot, so that a cluster node takes them in one request."""
 
 
+def tagged(line: str) -> str:
+    """`line` with the hash tag for each `@`, and an `@` for each `@@`."""
+    return "@".join(part.replace("@", TAG) for part in line.split("@@"))
+
+
 @dataclass(frozen=True)
 class Case:
     """A line of requests in the notation of `cases.txt`."""
@@ -22,7 +27,7 @@ class Case:
 
     def requests(self, values: Mapping[str, object]) -> Iterator[list[str]]:
         """The requests, with `values` for the `$names`. A word with `...` is repeated `$many` times."""
-        for request in self.line.replace("@", TAG).split(" ; "):
+        for request in tagged(self.line).split(" ; "):
             words = []
             for quoted in shlex.split(request):
                 word = Template(quoted.replace("\\n", "\n")).safe_substitute(values)

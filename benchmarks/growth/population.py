@@ -12,7 +12,7 @@ from typing import Any
 import hiredis
 
 from benchmarks.contenders import Contender, cpu_s
-from benchmarks.growth.cases import TAG, Case
+from benchmarks.growth.cases import TAG, Case, tagged
 from benchmarks.growth.settings import Setting
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.wire import encode
@@ -22,6 +22,22 @@ _TIMEOUT_S = 120
 _BATCH = 1000
 _PADDING = "x" * 200
 
+_FIRST_OF_MODULES = (
+    'JSON.SET @json $ {"object":{},"array":[],"text":"","flag":true,"number":1}',
+    "TS.CREATE @series CHUNK_SIZE 128 DUPLICATE_POLICY LAST",
+    "TS.CREATE @compacted DUPLICATE_POLICY LAST",
+    "TS.CREATE @averages",
+    "TS.CREATE @spare",
+    "TS.CREATERULE @compacted @averages AGGREGATION avg 100",
+    "BF.RESERVE @bloom 0.01 #0",
+    "CF.RESERVE @cuckoo #0",
+    "CMS.INITBYDIM @counts # 4",
+    "CMS.INITBYDIM @sums # 4",
+    "TOPK.RESERVE @top # # 4 0.9",
+    "TDIGEST.CREATE @digest",
+    "FT.CREATE index PREFIX 1 doc: SCHEMA text TEXT tag TAG number NUMERIC SORTABLE",
+)
+"""Here `#` is the size."""
 _FOR_EACH_ELEMENT = (
     "SET @:# v",
     "SET key:# v EX 100000",
@@ -36,6 +52,16 @@ _FOR_EACH_ELEMENT = (
     "PFADD @log #",
     "XADD @stream #-1 f v",
     "XADD @capped #-1 f v",
+    "ARINSERT @array m#",
+    "ARSET @sparse #0000 m#",
+    "JSON.SET @json $.object.m# #",
+    "JSON.ARRAPPEND @json $.array #",
+    "TS.ADD @series #0 #",
+    "TS.ADD @compacted #0 #",
+    "BF.ADD @bloom m#",
+    "CF.ADD @cuckoo m#",
+    "TDIGEST.ADD @digest #",
+    "FT.SUGADD @suggestions m# 1",
 )
 _FOR_EACH_TENTH = (
     f"RPUSH @long {_PADDING * 10}",
@@ -50,6 +76,10 @@ _FOR_EACH_TENTH = (
     "XGROUP CREATE @groups g# 0 MKSTREAM",
     "SCRIPT LOAD return(#)",
     "VADD @vectors VALUES 2 # 1000 m#",
+    "TS.ADD series:# 1 1 LABELS name s# kind any",
+    "HSET doc:# text common,w# tag t# number #",
+    "FT.DICTADD words w#",
+    "TOPK.ADD @top m#",
 )
 _FOR_EACH_CLIENT = (
     "SUBSCRIBE shared channel:# ; SSUBSCRIBE @channel:# ; WATCH @watched",
@@ -69,7 +99,7 @@ class Link:
 
     def __init__(self, port: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), _TIMEOUT_S)
-        self._reader = hiredis.Reader()
+        self._reader = hiredis.Reader(notEnoughData=...)  # By default that is False, which is a reply, too.
         self.run([["HELLO", "3"]])
 
     def send(self, requests: Iterable[Sequence[str]]) -> None:
@@ -83,7 +113,7 @@ class Link:
         self.send([*requests, ["ECHO", _END.decode()]])
         replies = []
         while (reply := self._reader.gets()) != _END:
-            if reply is not False:
+            if reply is not ...:
                 replies.append(reply)
             elif data := self.socket.recv(1 << 20):
                 self._reader.feed(data)
@@ -139,7 +169,7 @@ class Population(ExitStack):
 
     def _fill(self) -> None:
         # Errors are ignored, since each version lacks some of the commands.
-        requests = ([*line.replace("@", TAG).split(" ")] for line in self._data())
+        requests = (tagged(line).split(" ") for line in self._data())
         while batch := list(itertools.islice(requests, _BATCH)):
             self._link.run(batch)
         (limit,) = self._link.run([["CONFIG", "GET", "maxmemory"]])[-1].values()
@@ -158,6 +188,7 @@ class Population(ExitStack):
     def _data(self) -> Iterator[str]:
         size = self._size
         yield from ("SADD @few m1 m2 m3", "XGROUP CREATE @crowd group 0 MKSTREAM")
+        yield from (line.replace("#", str(size)) for line in _FIRST_OF_MODULES)
         for lines, count in (_FOR_EACH_ELEMENT, size), (_FOR_EACH_TENTH, size // 10):
             for number in range(1, count + 1):
                 yield from (line.replace("#", str(number)) for line in lines)

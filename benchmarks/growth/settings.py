@@ -30,6 +30,7 @@ SETTINGS = {
     "aof": Setting("--appendonly yes --auto-aof-rewrite-percentage 0"),
     "replica": Setting(),
     "cluster": Setting(),
+    "modules": Setting(),
     "events": Setting("--notify-keyspace-events KEAmn", listener="SUBSCRIBE __keyevent__:del"),
     "tracking": Setting(requests="CLIENT TRACKING ON NOLOOP"),
     "broadcast": Setting(listener="CLIENT TRACKING ON BCAST"),
@@ -40,4 +41,7 @@ SETTINGS = {
     "key-memory": Setting("--key-memory-histograms yes"),
     "hotkeys": Setting(requests="HOTKEYS START METRICS 2 CPU NET"),
 }
-"""By name. `replica` and `cluster` are arguments of `Contender`. `slot-stats` needs `cluster`."""
+"""By name. `replica` and `cluster` are arguments of `Contender`. `slot-stats` needs `cluster`.
+
+With `modules`, the real server loads the `.so` files in the directory `PYREDIS_TEST_MODULES`.
+"""

@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import json
 from functools import partial
+from random import Random
 
 import hiredis
 import pytest
@@ -60,7 +62,31 @@ def keys(server: Harness, size: int) -> None:
         server.run(f"SCRIPT LOAD return({number})")
 
 
+def of_modules(server: Harness, size: int) -> None:
+    server.run("JSON.SET", "json", "$", json.dumps({"array": [0] * size, "number": 0}))
+    server.run("TS.CREATE series CHUNK_SIZE 48 ENCODING UNCOMPRESSED")
+    server.run(f"TOPK.RESERVE top {size}")
+    for number in range(size):
+        server.run(f"TS.ADD series {number} 1")
+
+
+def of_modules_under_a_limit(server: Harness, size: int) -> None:
+    server.run("CONFIG SET maxmemory 1gb")
+    of_modules(server, size)
+
+
+OF_MODULES = (
+    " ; ".join(
+        ["JSON.NUMINCRBY json $.number 1"] * 16 + ["INFO memory"]
+    ),  # Each 16th write measures the key.
+    " ; ".join(["TS.INCRBY series 1 TIMESTAMP 5000"] * 16 + ["INFO memory"]),
+    "TOPK.QUERY top a",
+    "JSON.GET json $.array[5:7]",
+    "JSON.ARRTRIM json $.array 0 -1",
+)
 CASES = {
+    of_modules: OF_MODULES,
+    of_modules_under_a_limit: OF_MODULES,
     values: (
         "LPUSH list t ; LREM list 1 t",
         "RPUSH list t ; LREM list -1 t",
@@ -159,10 +185,22 @@ def test_hashes_whose_fields_no_longer_expire_are_not_counted():
     assert b"subexpiry=1\r\n" in server.run("INFO keyspace")
 
 
-@pytest.mark.parametrize("version", [{"redis_version": "8.6"}, {"valkey_version": "9.1"}])
+@pytest.mark.parametrize("version", [{"redis_version": "8.8"}, {"valkey_version": "9.1"}])
 def test_the_benchmark_names_every_command(version):
-    names = Harness(**version, modules="none").run("COMMAND LIST")
+    names = Harness(**version).run("COMMAND LIST")
     assert not uncovered({name.decode().lower() for name in names})
+
+
+def test_the_kept_size_of_a_series_follows_its_chunks():
+    server, random = Harness(redis_version="8.6"), Random(1)
+    server.run("TS.CREATE s CHUNK_SIZE 48 RETENTION 300 DUPLICATE_POLICY LAST")
+    for now in range(50, 1500):
+        server.run(f"TS.ADD s {now - random.choice([0, random.randrange(50)])} {random.random():f}")
+        if now % 100 == 0:
+            server.run(f"TS.DEL s {now - random.randrange(100) if now % 700 else 0} {now}")
+        if now % 50 == 0:
+            server.run("RESTORE", "t", "0", server.run("DUMP s"), "REPLACE")
+            assert server.run("MEMORY USAGE s") == server.run("MEMORY USAGE t")
 
 
 def test_the_memory_of_many_clients_is_known_within_a_second():

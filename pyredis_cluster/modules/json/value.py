@@ -93,17 +93,19 @@ class Document(ModuleValue):
             if node is not REMOVED:
                 members[name] = node
                 if names and old is REMOVED:
-                    places[name] = len(names)
+                    places.update({name: len(names)} if places else {})
                     names.append(name)
             elif not names and name == next(reversed(members)):
                 members.popitem()
             else:
+                if names and not places:  # For a single removal, a search is cheaper than this index.
+                    places = dict(zip(names, range(len(names)), strict=True))
                 names = names or list(members)
-                places = places or dict(zip(names, range(len(names)), strict=True))
+                place = places.pop(name) if places else names.index(name)
                 del members[name]
                 if (last := names.pop()) != name:
-                    names[places[name]], places[last] = last, places[name]
-                del places[name]
+                    names[place] = last
+                    places.update({last: place} if places else {})
         if names:
             nodes = list(map(members.__getitem__, names))
             members.clear()

@@ -72,6 +72,7 @@ class Series(ModuleValue):
     """
 
     __slots__ = (
+        "_chunk_bytes",
         "chunk_size",
         "chunks",
         "ignored_change",
@@ -92,6 +93,7 @@ class Series(ModuleValue):
         self.key = key
         self.chunk_size = chunk_size
         self.chunks = [CompressedChunk(chunk_size) if is_compressed else Chunk(chunk_size)]
+        self._chunk_bytes = _bytes_of(self.chunks)
         self.retention = 0
         self.policy: bytes | None = None
         self.ignored_interval, self.ignored_change = 0, 0.0
@@ -115,21 +117,26 @@ class Series(ModuleValue):
         """Add a sample after all others. Amortised O(1)."""
         chunks = self.chunks
         if not chunks[-1].append(time, value):
-            del chunks[: bisect_left(chunks, self.retained_from, key=lambda chunk: chunk.times[-1])]
-            chunks.append(type(chunks[-1])(self.chunk_size))
-            chunks[-1].append(time, value)
+            freed = bisect_left(chunks, self.retained_from, key=lambda chunk: chunk.times[-1])
+            new = type(chunks[-1])(self.chunk_size)
+            self._chunk_bytes += _bytes_of([new]) - _bytes_of(chunks[:freed])
+            del chunks[:freed]
+            chunks.append(new)
+            new.append(time, value)
 
     def insert(self, time: int, value: float, policy: bytes) -> bool:
         """Add a sample at any time. Returns False if `policy` refuses it. O(samples of a chunk)."""
         chunk = self.chunks[place := self._place_of(time)]
         if chunk.size > self.chunk_size * _SPLIT_FACTOR and len(chunk.times) > 1:
+            self._chunk_bytes -= _bytes_of([chunk])
             self.chunks.insert(place + 1, chunk.split())
+            self._chunk_bytes += _bytes_of(self.chunks[place : place + 2])
             chunk = self.chunks[self._place_of(time)]
         if same := chunk.places(time, time):
             if (choose := POLICIES[policy]) is None:
                 return False
             value = choose(chunk.values[same.start], value)
-        chunk.replace(same.start, same.stop, [(time, value)])
+        self._replace(chunk, same, [(time, value)])
         return True
 
     def delete(self, start: int, end: int) -> int:
@@ -138,11 +145,18 @@ class Series(ModuleValue):
         last = chunks[-1]
         for chunk in chunks[span]:
             if places := chunk.places(start, end):
-                chunk.replace(places.start, places.stop)
+                self._replace(chunk, places)
                 count += len(places)
+        self._chunk_bytes -= _bytes_of([chunk for chunk in chunks[span] if not chunk.times])
         chunks[span] = [chunk for chunk in chunks[span] if chunk.times]
-        self.chunks = chunks or [last]
+        if not chunks:
+            self.chunks, self._chunk_bytes = [last], _bytes_of([last])
         return count
+
+    def _replace(self, chunk: Chunk, places: range, samples: Sequence[Sample] = ()) -> None:
+        self._chunk_bytes -= chunk.size
+        chunk.replace(places.start, places.stop, samples)
+        self._chunk_bytes += chunk.size
 
     def between(self, start: int, end: int, *, is_reversed: bool = False) -> Iterator[Sample]:
         """The retained samples from time `start` to `end`. O(log n), and O(1) for each that is taken."""
@@ -179,7 +193,7 @@ class Series(ModuleValue):
 
     def memory_bytes(self, samples: int = 5) -> int:
         labels = sum(18 + len(name) + len(value) for name, value in self.labels)
-        return 8 + labels + 64 * len(self.rules) + sum(each.header_bytes + each.size for each in self.chunks)
+        return 8 + labels + 64 * len(self.rules) + self._chunk_bytes
 
     def digest_parts(self) -> Iterator[Sequence[bytes]]:
         """The real module adds nothing to a digest."""
@@ -215,7 +229,12 @@ class Series(ModuleValue):
         require(sum(len(chunk.times) for chunk in filled) == count, "the number of samples is wrong")
         require(all(a.times[-1] < b.times[0] for a, b in pairwise(filled)), "the chunks are out of order")
         series.chunks = filled or series.chunks
+        series._chunk_bytes = _bytes_of(series.chunks)
         return series
+
+
+def _bytes_of(chunks: Sequence[Chunk]) -> int:
+    return sum(each.header_bytes + each.size for each in chunks)
 
 
 def _time(fields: Fields) -> int:

@@ -42,9 +42,9 @@ class Leader(NamedTuple):
 
 
 class TopK(Sketch):
-    """Counting and asking are O(depth + k)."""
+    """Counting and asking are O(depth + log k)."""
 
-    __slots__ = ("counters", "decay", "depth", "heap", "seed", "width")
+    __slots__ = ("_positions", "counters", "decay", "depth", "heap", "seed", "width")
 
     type_name = b"TopK-TYPE"
     rdb_name = "TopK-TYPE"
@@ -58,6 +58,7 @@ class TopK(Sketch):
         self.counters = counters
         """Fingerprints and counts, in turn."""
         self.heap = heap
+        self._positions = {each.item: position for position, each in enumerate(heap) if each.item is not None}
         self.seed = seed
 
     @classmethod
@@ -70,11 +71,8 @@ class TopK(Sketch):
         width = self.width
         return [2 * (row * width + short_hash_of(item, row) % width) for row in range(self.depth)]
 
-    def _position(self, item: bytes) -> int | None:
-        return next((position for position, each in enumerate(self.heap) if each.item == item), None)
-
     def __contains__(self, item: bytes) -> bool:
-        return self._position(item) is not None
+        return item in self._positions
 
     def count(self, item: bytes) -> int:
         """The estimate for an item, which may be too low."""
@@ -93,8 +91,10 @@ class TopK(Sketch):
         score = max([self._count_at(place, fingerprint, increment) for place in self._places(item)])
         if score < self.heap[0].score:
             return None
-        position = self._position(item)
+        position = self._positions.get(item)
         expelled = self.heap[0].item if position is None else None
+        if expelled is not None:
+            self._positions.pop(expelled, None)
         self._sink(position or 0, Leader(item, fingerprint, score))
         return expelled
 
@@ -130,9 +130,14 @@ class TopK(Sketch):
                 child += 1
             if heap[child].score >= limit:
                 break
-            heap[position] = heap[child]
+            self._put(position, heap[child])
             position, limit = child, leader.score
-        heap[position] = leader
+        self._put(position, leader)
+
+    def _put(self, position: int, leader: Leader) -> None:
+        self.heap[position] = leader
+        if leader.item is not None:
+            self._positions[leader.item] = position
 
     def memory_bytes(self, samples: int = 5) -> int:
         return 2088 + _LEADER.size * len(self.heap) + 4 * len(self.counters)
