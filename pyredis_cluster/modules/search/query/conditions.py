@@ -74,28 +74,49 @@ class Conditions:
             return nodes.Pattern("WILDCARD", self.value_of(text[2:-1]))
         has_head, has_tail = text.startswith(b"*"), text.endswith(b"*") and not _ends_escaped(text)
         text = text[has_head : len(text) - has_tail]
-        text = text[1:-1] if text[:1] in b"\"'" else self.value_of(text)
+        text = text[1:-1] if text.startswith(b'"') else self.value_of(text)
         return nodes.Pattern("INFIX" if has_head and has_tail else "SUFFIX" if has_head else "PREFIX", text)
 
+    def is_at_stop_word(self) -> bool:
+        """Whether the next token is a stop word."""
+        token = self._tokens.peek()
+        return token.kind == "word" and token.text.lower() in self._context.stop_words
+
+    def words(self) -> list[Token]:
+        """A word. In dialect 1 a row of words, up to a stop word, or to a number after two words."""
+        tokens, is_alone = self._tokens, self._context.dialect > 1 or self.is_at_stop_word()
+        words = [tokens.expect(*self._values)]
+        while not is_alone and not self.is_at_stop_word():
+            if not (token := tokens.accept(*(self._values if len(words) == 1 else ["word"]))):
+                break
+            words.append(token)
+        return words
+
     def tags(self, name: bytes) -> Node:
-        """After `{`: tags with `|` between them."""
-        tags = [self._tag()]
-        while self._tokens.accept("|"):
-            tags.append(self._tag())
-        self._tokens.expect("}")
+        """After `{`: tags with `|` between them.
+
+        In dialect 1, `}` may be missing or repeated, and does not end the list: `@t:{a} | b` has two tags.
+        """
+        tokens, tags = self._tokens, [self._tag()]
+        while token := tokens.accept(*("|", "}") if self._context.dialect == 1 else "|"):
+            tags += [self._tag()] if token.kind == "|" else []
+        if self._context.dialect > 1:
+            tokens.expect("}")
         return nodes.Tag(name, children=tags)
 
     def _tag(self) -> Node:
         tokens = self._tokens
         if token := tokens.accept("pattern", "wildcard"):
             return self.pattern(token)
-        if token := tokens.accept("string"):
-            return nodes.Term(token.text[1:-1])
-        words = [self.value_of(tokens.expect(*self._values).text)]
-        stop_words = self._context.stop_words if self._context.dialect == 1 else ()
-        while words[0].lower() not in stop_words and (token := tokens.accept(*self._values)):
-            words += [] if token.text.lower() in stop_words else [self.value_of(token.text)]
-        terms: list[Node] = list(map(nodes.Term, words))
+        is_later = self._context.dialect > 1
+        kinds = ("string", *_VALUES) if is_later else self._values
+        words = [tokens.expect(*kinds)] if is_later else self.words()
+        while (is_later or len(words) > 1) and (token := tokens.accept(*kinds)):
+            if len(words) < 2 or token.text.strip(b'"').lower() not in self._context.stop_words:
+                words.append(token)  # So `{lord of the rings}` loses `the`.
+        terms: list[Node] = [
+            nodes.Term(text[1:-1] if kind == "string" else self.value_of(text)) for kind, text, _ in words
+        ]
         return terms[0] if len(terms) == 1 else nodes.Intersection(children=terms)
 
     def bracketed(self, name: bytes) -> Node:
@@ -116,7 +137,9 @@ class Conditions:
                 else self._bound(b"upper")
             )
             node = nodes.Range(name, low[0], high[0], low[1], high[1])
-            if tokens.peek().kind in ("number", "parameter"):
+            if tokens.peek().kind in ("number", "parameter") and (
+                is_first_dialect or not (low[1] or high[1])
+            ):
                 radius = self._number(*self._values)
                 node = circle(name, low[0], high[0], radius, self.value_of(tokens.expect(*self._values).text))
         tokens.expect("]")
@@ -138,10 +161,15 @@ class Conditions:
 
     def _bound(self, side: bytes) -> tuple[float, bool]:
         tokens = self._tokens
-        excludes = tokens.accept("(") is not None
-        sign = -1 if tokens.accept("-") else 1
+        signs = [token.kind for token in map(tokens.accept, "(-") if token]
+        while self._context.dialect == 1 and (token := tokens.accept("-", "(")):
+            signs.append(token.kind)
+        while self._context.dialect > 1 and tokens.accept("-"):  # Several signs need a number.
+            signs.append("-")
+            if tokens.peek().kind == "parameter":
+                raise tokens.syntax_error()
         number, has_bracket = bound(self.value_of(tokens.expect(*self._values[1:]).text), side)
-        return sign * number, excludes or has_bracket
+        return (-1) ** signs.count("-") * number, "(" in signs or has_bracket
 
     def _number(self, *kinds: str) -> float:
         token = self._tokens.expect(*kinds)
@@ -169,9 +197,12 @@ class Conditions:
         return node
 
     def attributes(self, node: Node) -> None:
-        """After `=>{`: attributes with `;` between them, which are set in `node`."""
+        """After `=>`: attributes in braces with `;` between them, which are set in `node`."""
         tokens = self._tokens
+        tokens.expect("{")
         while not tokens.accept("}"):
+            if tokens.accept(";"):
+                continue
             name = tokens.expect("parameter").text[1:]
             tokens.expect(":")
             self._set(node, name, self.value_of(tokens.expect(*self._values).text))

@@ -21,7 +21,7 @@ def explained(node: Node, definition: Definition) -> list[bytes]:
             lines = [_opening(node), *inner, b"}"]
         case _:
             lines = [_leaf(node)]
-    if node.scope is not None and not isinstance(node, nodes.OfField):
+    if node.scope is not None and (isinstance(node, nodes.Tag) or not isinstance(node, nodes.OfField)):
         names = [each.name for each in definition.fields_of(Kind.TEXT) if each.name in node.scope]
         lines[0] = b"@%b:%b" % (b"|".join(names) or b"NULL", lines[0])
     lines[-1] += _attributes(node)

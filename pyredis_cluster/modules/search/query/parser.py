@@ -1,18 +1,18 @@
-"""Parses a query. The two dialects bind their operators differently:
+"""Parses a query, with the precedence and the refusals that experiments with the real module have shown.
 
-    dialect 1                                   dialect 2 and later
-    query  = union+                             query  = row ("|" row)*
-    union  = unary ("|" unary)*                 row    = unary+
-    unary  = ("-" | "~") query                  unary  = ("-" | "~") unary
-           | @fields ":" union | word+ | …             | @fields ":" unary | word | …
+An expression is an operand and what follows it: further operands, `|` with an operand, and attributes.
+How far the operand of an operator reaches depends on the next token alone, as `_REACHES` lists. So in
+dialect 1, `-a b` negates both words, but `-a -b` and `-a "b"` have two parts.
 
-So in dialect 1, `-a b` negates both words and `@f:a b` searches both in `f`. A stop word is parsed as None.
+From dialect 2 on, an expression is *text* if it names no field. Only text may follow `@field:`, and a union
+that begins with two texts: `a|b|@tag:{c}` is refused. A stop word is parsed as None.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import Final
+import re
+from collections.abc import Iterable
+from typing import Final, NamedTuple
 
 from pyredis_cluster.modules.search.query import nodes
 from pyredis_cluster.modules.search.query.conditions import COMPARISONS, Conditions, Context
@@ -23,9 +23,34 @@ from pyredis_cluster.modules.search.text.words import located_words, lower, unes
 from pyredis_cluster.protocol.errors import CommandError
 
 MAX_DEPTH: Final = 80
+_MOST_CHAINED: Final = 20
 _MOST_EDITS: Final = 3
-_ENDS: Final = ("end", ")", "|", "=>", "]", "}")
-_CLINGING: Final = ("pattern", "wildcard", "%", "number", "parameter")
+_KEPT_IN_PHRASES: Final = re.compile(rb"(\\[^A-Za-z0-9])|[$\\]")
+"""`$` and a backslash that escapes nothing are letters there: `"$5"` neither is a parameter nor finds `5`."""
+_CLINGING: Final = frozenset({"pattern", "wildcard", "%", "number", "parameter", "=>"})
+_ALL: Final = _CLINGING | {"word", "string", '"', "field", "(", "-", "~", "|"}
+
+
+class _Reaches(NamedTuple):
+    """For each operator: the kinds of token with which its right operand goes on."""
+
+    negation: frozenset[str]
+    bonus: frozenset[str]
+    field: frozenset[str]
+    union: frozenset[str]
+    intersection: frozenset[str]
+
+
+_REACHES: Final = {
+    1: _Reaches(
+        negation=_ALL - {'"', "-", "~"},
+        bonus=_ALL - {"~"},
+        field=frozenset({"|", "=>"}),
+        union=frozenset({"=>"}),
+        intersection=frozenset({"|", "=>"}),
+    ),
+    2: _Reaches(_CLINGING, _CLINGING, _CLINGING - {"=>"}, _ALL - {"|"}, _CLINGING),
+}
 _KINDS: Final[dict[type[Node], Kind]] = {
     nodes.Tag: Kind.TAG,
     nodes.Range: Kind.NUMERIC,
@@ -59,6 +84,21 @@ def _joined(kind: type[Node], parts: list[Node | None]) -> Node | None:
     return first
 
 
+def _extended(union: Node | None, part: Node | None) -> Node | None:
+    """A union with its third or a later part, from dialect 2 on.
+
+    If one of the first two was a stop word, the real module takes the other one for the union: `the|a|b`
+    finds only `a`, and `the|(a b)|c` needs all three words.
+    """
+    if union is None or part is None:
+        return union or part
+    union.scope = None
+    is_tag = isinstance(union, nodes.Tag) and isinstance(part, nodes.Term | nodes.Pattern)
+    if is_tag or isinstance(union, nodes.Union | nodes.Intersection):
+        union.children.append(part)
+    return union
+
+
 class _Parser:
     def __init__(self, query: bytes, context: Context) -> None:
         self._tokens = Tokens(query, context.dialect)
@@ -66,19 +106,33 @@ class _Parser:
         self._conditions = Conditions(self._tokens, context)
         self._is_first_dialect = context.dialect == 1
         self._words = ("word", "number") if self._is_first_dialect else ("word", "number", "parameter")
-        self._depth = 0
-        self._is_in_field = False
+        self._reaches = _REACHES[min(context.dialect, 2)]
+        self._depth = self._chained = 0
+        self._fields = 0
+        """How many fields have been named so far, from dialect 2 on."""
 
     def whole(self) -> Node | None:
         tokens = self._tokens
         if tokens.peek().kind == "end":
             return None
-        node = nodes.Everything() if self._accept_star() else self._first_or_all()
-        if not self._is_first_dialect and tokens.accept("=>"):
-            tokens.expect("[")
-            start = tokens.peek(2)
-            node = self._conditions.nearest(None if isinstance(node, nodes.Everything) else node)
-            node = self._with_attributes(self._checked(node, start))
+        is_star = self._accept_star()
+        node = nodes.Everything() if is_star else self._operand(is_text=False)
+        while not self._is_first_dialect and tokens.accept("=>"):
+            if is_star or tokens.peek().kind == "[":  # KNN may follow only a single operand.
+                return self._nearest(None if is_star else node)
+            self._conditions.attributes(node or nodes.Nothing())
+        if not is_star:
+            node = self._continued(node, 0, _ALL, is_text=False)
+        tokens.expect("end")
+        return node
+
+    def _nearest(self, among: Node | None) -> Node:
+        tokens = self._tokens
+        tokens.expect("[")
+        field = tokens.peek(2)
+        node = self._checked(self._conditions.nearest(among), field)
+        while tokens.accept("=>"):
+            self._conditions.attributes(node)
         tokens.expect("end")
         return node
 
@@ -93,73 +147,77 @@ class _Parser:
             tokens.expect(kind)
         return True
 
-    def _first_or_all(self) -> Node | None:
-        """The whole query, or its first operand if KNN follows that. KNN may follow nothing else."""
-        if self._is_first_dialect:
-            return self._query()
-        first = [self._unary()]
-        if self._tokens.peek().kind == "=>":
-            return first[0]
-        node = self._list(lambda: self._row(lambda: first.pop() if first else self._unary()))
-        if self._tokens.peek().kind == "=>":
-            raise self._tokens.syntax_error()
+    def _expression(self, reach: frozenset[str], *, is_text: bool) -> Node | None:
+        """An expression that goes on while the next token is in `reach`. With `is_text`, it has no field."""
+        fields = self._fields
+        return self._continued(self._operand(is_text=is_text), fields, reach, is_text=is_text)
+
+    def _continued(
+        self, node: Node | None, fields: int, reach: frozenset[str], *, is_text: bool
+    ) -> Node | None:
+        """The expression that begins with `node`, before which so many `fields` were named."""
+        tokens = self._tokens
+        while (kind := tokens.peek().kind) in reach and not (is_text and kind == "field"):
+            if tokens.accept("=>"):
+                self._conditions.attributes(node or nodes.Nothing())
+                continue
+            self._chained += 1
+            if kind == "|":
+                node = self._union(node, fields, is_text=is_text)
+            else:
+                right = self._expression(self._unless_deep(self._reaches.intersection), is_text=is_text)
+                node = _joined(nodes.Intersection, [node, right])
+            self._chained -= 1
         return node
 
-    def _query(self) -> Node | None:
+    def _unless_deep(self, reach: frozenset[str]) -> frozenset[str]:
+        """Rows such as `a 1 2 3` nest to the right. Long ones go on flat, which finds the same documents."""
+        return reach if self._is_first_dialect or self._chained < _MOST_CHAINED else reach & {"=>"}
+
+    def _union(self, node: Node | None, fields: int, *, is_text: bool) -> Node | None:
+        tokens, reach = self._tokens, self._reaches.union
+        tokens.expect("|")
+        node = _joined(nodes.Union, [node, self._expression(reach, is_text=is_text)])
         if self._is_first_dialect:
-            return self._row(lambda: self._list(self._unary))
-        return self._list(lambda: self._row(self._unary))
+            return node
+        is_text |= fields == self._fields
+        while tokens.accept("|"):
+            fields = self._fields
+            part = self._expression(reach, is_text=is_text)
+            if not is_text and fields == self._fields:
+                part = self._continued(part, fields, self._unless_deep(_ALL), is_text=False)
+            node = _extended(node, part)
+        return node
 
-    def _row(self, part: Callable[[], Node | None]) -> Node | None:
-        parts = [part()]
-        while self._tokens.peek().kind not in _ENDS:
-            parts.append(part())
-        return _joined(nodes.Intersection, parts)
-
-    def _list(self, part: Callable[[], Node | None]) -> Node | None:
-        parts = [part()]
-        while self._tokens.accept("|"):
-            parts.append(part())
-        return _joined(nodes.Union, parts)
-
-    def _unary(self) -> Node | None:
+    def _operand(self, *, is_text: bool) -> Node | None:
         self._depth += 1
         if self._depth > MAX_DEPTH:
             raise CommandError(
                 f"Parser stack overflow: the query is nested more than {MAX_DEPTH} levels deep"
             )
+        tokens, reaches = self._tokens, self._reaches
         node: Node | None
-        if sign := self._tokens.accept("-", "~"):
-            operand = self._query() if self._is_first_dialect else self._operand()
+        if sign := tokens.accept("-", "~"):
+            operand = self._expression(
+                reaches.negation if sign.kind == "-" else reaches.bonus, is_text=is_text
+            )
             node = operand and (nodes.Negation if sign.kind == "-" else nodes.Bonus)(children=[operand])
+        elif tokens.accept("("):
+            node = self._expression(_ALL, is_text=is_text)
+            tokens.expect(")")
+        elif not is_text and (token := tokens.accept("field")):
+            node = self._of_fields(token)
+            self._fields += 1
+        elif not is_text and not self._is_first_dialect and tokens.accept_word(b"ISMISSING"):
+            node = self._missing()
+            self._fields += 1
         else:
-            node = self._with_attributes(self._primary())
+            node = self._text()
         self._depth -= 1
         return node
 
-    def _operand(self) -> Node | None:
-        """What `-`, `~` and `@field:` apply to from dialect 2 on: `-a b*` negates both, `-a b` only `a`."""
-        parts = [self._unary()]
-        while self._tokens.peek().kind in _CLINGING:
-            parts.append(self._unary())
-        return _joined(nodes.Intersection, parts)
-
-    def _with_attributes(self, node: Node | None) -> Node | None:
+    def _text(self) -> Node | None:
         tokens = self._tokens
-        while tokens.peek().kind == "=>" and tokens.peek(1).kind == "{":
-            tokens.expect("=>")
-            tokens.expect("{")
-            self._conditions.attributes(node or nodes.Nothing())
-        return node
-
-    def _primary(self) -> Node | None:
-        tokens = self._tokens
-        if tokens.accept("("):
-            node = self._query()
-            tokens.expect(")")
-            return node
-        if not self._is_in_field and (token := tokens.accept("field")):
-            return self._of_fields(token)
         if token := tokens.accept("pattern", "wildcard"):
             node = self._conditions.pattern(token)
             node.text = lower(
@@ -168,14 +226,9 @@ class _Parser:
             return node
         if tokens.peek().kind == "%":
             return self._fuzzy()
-        if tokens.peek().text.startswith(b'"') or tokens.peek().text == b"''":
+        if tokens.peek().kind in ("string", '"'):
             return self._phrase()
-        if not self._is_first_dialect and tokens.peek(1).kind == "(" and tokens.accept_word(b"ISMISSING"):
-            return self._missing()
-        words = [self._term(tokens.expect(*self._words))]
-        while self._is_first_dialect and (token := tokens.accept(*self._words)):
-            words.append(self._term(token))
-        return _joined(nodes.Intersection, words)
+        return _joined(nodes.Intersection, list(map(self._term, self._conditions.words())))
 
     def _lower(self, text: bytes) -> bytes:
         return lower(text, all_letters=self._context.is_redis_8)
@@ -198,17 +251,15 @@ class _Parser:
     def _phrase(self) -> Node:
         tokens = self._tokens
         if token := tokens.accept("string"):
-            text = token.text[1:-1]
+            text = _KEPT_IN_PHRASES.sub(lambda found: found[1] or b"\\" + found[0], token.text[1:-1])
             words = [word for word, _, _ in located_words(text, all_letters=self._context.is_redis_8)]
-            if text.startswith(b"$") and text[1:] in self._context.parameters:
-                words = [self._lower(self._conditions.value_of(text))]
-            return (
-                nodes.Intersection(True, children=list(map(nodes.Term, words))) if words else nodes.Term(b"")
-            )
+            if words:
+                return nodes.Intersection(True, children=list(map(nodes.Term, words)))
+            return nodes.Nothing() if text else nodes.Term(b"")
         tokens.expect('"')
         terms: list[Node] = []
         while not terms or not tokens.accept('"'):
-            if not self._is_first_dialect or tokens.peek().text.lower() in self._context.stop_words:
+            if not self._is_first_dialect or self._conditions.is_at_stop_word():
                 raise tokens.syntax_error()
             terms.append(nodes.Term(self._lower(unescaped(tokens.expect(*self._words).text))))
         return terms[0] if len(terms) == 1 else nodes.Intersection(True, children=terms)
@@ -231,15 +282,15 @@ class _Parser:
             self._check_field(names[0], Kind.NUMERIC, first)
             return self._conditions.comparison(names[0], sign.kind)
         while tokens.accept("|"):
+            if self._is_first_dialect and self._conditions.is_at_stop_word():
+                raise tokens.syntax_error()
             names.append(unescaped(tokens.expect("word", "number").text))
         tokens.expect(":")
         if len(names) == 1 and tokens.accept("{"):
             return self._checked(self._conditions.tags(names[0]), first)
         if len(names) == 1 and tokens.accept("["):
             return self._checked(self._conditions.bracketed(names[0]), first)
-        self._is_in_field = not self._is_first_dialect
-        node = self._list(self._unary) if self._is_first_dialect else self._operand()
-        self._is_in_field = False
+        node = self._expression(self._reaches.field, is_text=not self._is_first_dialect)
         for name in names:
             self._check_field(name, Kind.TEXT, first)
         if node is not None:

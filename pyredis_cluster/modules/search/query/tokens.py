@@ -3,45 +3,59 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from itertools import islice
 from typing import Final, NamedTuple
 
 from pyredis_cluster.protocol.errors import CommandError
 
 MAX_TOKENS: Final = 100_000
 
-_WORD: Final = rb"(?:[\w\x80-\xff]|\\[^A-Za-z0-9\x80-\xff])+"
-_NUMBER: Final = rb"(?:-?\d+(?:\.\d+)?|%b)(?:[eE][-+]?\d+)?|[-+]?(?i:inf)"
-_WORD_GOES_ON: Final = rb"(?![\w\x80-\xff*]|\\[^A-Za-z0-9])"
+_LETTER: Final = rb"(?:[\w\x80-\xff]|\\[^A-Za-z0-9\x80-\xff])"
+_WORD: Final = _LETTER + b"+"
+_LONE_WORD: Final = rb"(?!_(?!%b))%b" % (_LETTER, _WORD)  # A single `_` is punctuation.
+_QUOTED: Final = rb'"(?:\\.|[^"\\])*"'
+_SIGNS: Final = rb'=>|[-~|():;{}\[\]*%"]'
 
 
-def _pattern(kinds: dict[str, bytes]) -> re.Pattern[bytes]:
+def _number(signs: bytes, infinity: bytes) -> bytes:
+    """A number, unless a longer word begins with it: `5x` is a word, but `-5x` and `1.5x` are two tokens."""
+    number = rb"(?>%b?\d+(?:\.\d+)?(?:[eE]%b?\d+)?|%b)" % (signs, signs, infinity)
+    return rb"(?:(?=[-+']|\d+(?:\.|[eE]%b)\d)%b|%b(?!%b))" % (signs, number, number, _LETTER)
+
+
+def _pattern(**kinds: bytes) -> re.Pattern[bytes]:
     return re.compile(
         b"|".join([b"(?P<%b>%b)" % (kind.encode(), text) for kind, text in kinds.items()]), re.DOTALL
     )
 
 
+def _affixed(*stems: bytes) -> bytes:
+    return rb"\*(?:%b)\*?|(?:%b)\*" % (b"|".join(stems), b"|".join(stems))
+
+
+_FIRST_NUMBER: Final = _number(b"-", b"[-+']?inf")
+_NUMBER: Final = _number(b"[-+]", b"[-+]?(?i:inf)")
 _FIRST: Final = _pattern(
-    {
-        "number": rb"(?:%b)%b" % (_NUMBER % rb"(?!)", _WORD_GOES_ON),
-        "pattern": rb"\*%b\*?|%b\*" % (_WORD, _WORD),
-        "word": _WORD,
-        "field": b"@" + _WORD,
-        "parameter": rb"\$" + _WORD,
-        "sign": rb'=>|[-~|():;{}\[\]*%"]',
-    }
+    pattern=_affixed(_FIRST_NUMBER, _WORD),
+    number=_FIRST_NUMBER,
+    word=_LONE_WORD,
+    field=b"@" + _WORD,
+    parameter=rb"\$" + _WORD,
+    sign=_SIGNS,
 )
-_STRING: Final = rb"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 _SECOND: Final = _pattern(
-    {
-        "wildcard": rb"w'(?:\\.|[^'\\])+'",
-        "number": rb"(?:\+?%b)%b" % (_NUMBER % rb"-?\.\d+", _WORD_GOES_ON),
-        "pattern": rb"\*(?:\$?%b|%b)\*?|(?:\$?%b|%b)\*" % (_WORD, _STRING, _WORD, _STRING),
-        "string": _STRING,
-        "word": _WORD,
-        "field": b"@" + _WORD,
-        "parameter": rb"\$" + _WORD,
-        "sign": rb'=>|[=!<>]=|[-~|():;{}\[\]*%"<>]',
-    }
+    wildcard=rb"w'(?:\\.|[^'\\])+'",
+    pattern=_affixed(_NUMBER, rb"\$?" + _WORD, _QUOTED),
+    number=_NUMBER,
+    string=_QUOTED + b"|''",
+    apostrophes=rb"'(?:\\.|[^'\\])+'",  # No rule of the grammar takes these.
+    word=_LONE_WORD,
+    comparison=rb"(?P<name>@%b)\s*(?P<operator>[=!<>]=|[<>])(?=\s*(?:%b|[-+]?\$%b))"
+    % (_WORD, _NUMBER, _WORD),
+    field=b"@" + _WORD,
+    parameter=rb"\$" + _WORD,
+    sign=_SIGNS,
 )
 
 
@@ -56,16 +70,24 @@ class Token(NamedTuple):
 END: Final = Token("end", b"", 0)
 
 
+def _tokens_of(query: bytes, dialect: int) -> Iterator[Token]:
+    for found in (_FIRST if dialect == 1 else _SECOND).finditer(query):
+        if found.lastgroup == "comparison":  # Elsewhere, `>` and its like only separate words.
+            yield Token("field", found["name"], found.start())
+            yield Token(found["operator"].decode(), found["operator"], found.start("operator"))
+        else:
+            kind = found[0].decode() if found.lastgroup == "sign" else str(found.lastgroup)
+            yield Token(kind, found[0], found.start())
+
+
 class Tokens:
     """The tokens of a query, and how many of them the parser has taken."""
 
     def __init__(self, query: bytes, dialect: int) -> None:
-        self._tokens: list[Token] = []
-        for found in (_FIRST if dialect == 1 else _SECOND).finditer(query):
-            kind = found[0].decode() if found.lastgroup == "sign" else str(found.lastgroup)
-            self._tokens.append(Token(kind, found[0], found.start()))
-            if len(self._tokens) > MAX_TOKENS:
-                raise CommandError(f"The query is too long: it has more than {MAX_TOKENS} parts")
+        self._query = query
+        self._tokens = list(islice(_tokens_of(query, dialect), MAX_TOKENS + 1))
+        if len(self._tokens) > MAX_TOKENS:
+            raise CommandError(f"The query is too long: it has more than {MAX_TOKENS} parts")
         self._at = 0
 
     def peek(self, ahead: int = 0) -> Token:
@@ -93,10 +115,8 @@ class Tokens:
         return token
 
     def syntax_error(self) -> CommandError:
-        """The error for the next token. It quotes the last one that is no sign."""
+        """The error for the next token. It quotes the last one that is no sign, or the end of an arrow."""
         seen = self._tokens[: self._at + 1]
-        if self.peek().kind == "=>" and self.peek(1).kind == "[":  # KNN in dialect 1, or in the wrong place
-            return CommandError(b"Syntax error at offset %d near >[" % self.peek().offset)
-        near = next((each for each in reversed(seen) if each.kind.isalpha()), END)
-        text = near.text.strip(b"@$*\"'")
+        near = next((each for each in reversed(seen) if each.kind.isalpha() or each.kind == "=>"), END)
+        text = self._query[near.offset + 1 :][:2] if near.kind == "=>" else near.text.strip(b"@$*\"'")
         return CommandError(b"Syntax error at offset %d near %b" % (seen[-1].offset if seen else 0, text))
