@@ -85,6 +85,7 @@ def test_damaged_requests_of_the_transcripts(version):
             ],
             "format are limited to 16777216 bytes",
         ),
+        (["FT.AGGREGATE", "i", "*", "APPLY", f"timefmt(0, '{'%c' * 600}')"], "date is limited to 1023 bytes"),
         (["FT.ADD", "i", "a", "1", "FIELDS", "t", "x"], "FT.ADD is not supported"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -124,8 +125,31 @@ def test_edit_distances_are_those_of_the_definition():
 def test_lists_of_lists_cannot_grow_without_end(harness):
     copy = f"APPLY split('{','.join(map(str, range(1000)))}') AS k GROUPBY 1 @k REDUCE FIRST_VALUE 1 @x AS x"
     step = f"{copy} GROUPBY 0 REDUCE RANDOM_SAMPLE 2 @x 1000 AS x "
-    reply = harness.run(*f"FT.AGGREGATE i * APPLY 1 AS x {step * 2}".split())
-    assert "limited to 1000000 elements" in str(reply)
+    reply = harness.run(*f"FT.AGGREGATE i * APPLY 1 AS x {step * 3}".split())
+    assert "steps of a request are limited" in str(reply)
+
+
+@pytest.mark.parametrize(
+    "last",
+    ["APPLY @x AS y", "FILTER strlen(@x)", "GROUPBY 0 REDUCE FIRST_VALUE 1 @x AS x"],
+)
+def test_the_limit_on_texts_counts_all_rows_and_steps(last):
+    """Each text of 8 MB is allowed, but not forty of them."""
+    harness = Harness(redis_version="8.6", modules="all")
+    harness.run("FT.CREATE i SCHEMA n NUMERIC")
+    harness.run("HSET a n 1")
+    doubling = "APPLY 'a' AS x " + "APPLY format('%s%s',@x,@x) AS x " * 23
+    assert "steps of a request are limited" in str(
+        harness.run(f"FT.AGGREGATE i * {doubling} {f'{last} ' * 40}")
+    )
+    for number in range(40):
+        harness.run(f"HSET {number} n 1")
+    assert "steps of a request are limited" in str(harness.run(f"FT.AGGREGATE i * {doubling} FILTER 0"))
+
+
+@pytest.mark.parametrize("row", [" 1", " aa*", "|@g:{a}|b"])
+def test_a_long_row_is_not_too_deep(harness, row):
+    assert harness.run("FT.SEARCH", "i", "@n:[5 6]" + row * 1000, "DIALECT", "2") == [0]
 
 
 def test_a_pattern_stands_for_200_terms_at_most(harness):

@@ -96,8 +96,7 @@ class Search(Module):
             self.catalog.key_changed(key)
 
     def database_flushed(self, db: Database) -> None:
-        if db.index == 0:
-            self.catalog.clear()
+        self.catalog.clear()  # The real module does not ask which database it was.
 
     def database_replaced(self, db: Database) -> None:
         if db.index == 0:

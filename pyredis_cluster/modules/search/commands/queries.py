@@ -29,7 +29,9 @@ def _queried(call: Call, name: bytes) -> Index:
 def _request(call: Call, kind: bytes, words: list[bytes]) -> SearchRequest | AggregateRequest:
     if not words:
         raise CommandError("No query string provided")
-    return (SearchRequest if kind == b"SEARCH" else AggregateRequest)(words, catalog_of(call).settings)
+    if kind == b"SEARCH":
+        return SearchRequest(words, catalog_of(call).settings, is_alone=call.server.cluster is None)
+    return AggregateRequest(words, catalog_of(call).settings)
 
 
 def _reply(call: Call, index: bytes, request: SearchRequest | AggregateRequest, parts: list[Any]) -> Reply:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from pyredis_cluster.execution.documents import Node
@@ -18,6 +19,12 @@ if TYPE_CHECKING:
 
 _POINT: Final = re.compile(rb"\s*([^ ,]+)[ ,]\s*([^ ,]+)")
 HIGHEST_LATITUDE: Final = 85.05112878
+_OF_SEVERAL: Final[dict[Kind, tuple[tuple[type, ...], str]]] = {
+    Kind.TEXT: ((str,), "TEXT/TAG fields can only contain strings or nulls"),
+    Kind.TAG: ((str,), "TEXT/TAG fields can only contain strings or nulls"),
+    Kind.NUMERIC: ((int, float), "NUMERIC fields can only contain numeric or nulls"),
+}
+"""The types that a field with several values may have, and the error. Only a lone boolean is a tag."""
 
 
 class UnfitError(ValueError):
@@ -70,12 +77,23 @@ def bytes_of(text: str) -> bytes:
     return text.encode("utf-8", "surrogatepass")
 
 
+def elements_of(found: Sequence[bytes | Node]) -> Sequence[bytes | Node]:
+    """What a path has selected, or the elements if that is one array."""
+    return found[0] if len(found) == 1 and isinstance(found[0], list) else found
+
+
 def values_of(field: Field, found: Sequence[bytes | Node]) -> list[Any]:
     """The texts, numbers, points, vectors or shapes in what a field's path holds. Raises UnfitError."""
     if field.kind is Kind.VECTOR:
         return [_vector(field, each) for each in found if each is not None]
-    if len(found) == 1 and isinstance(found[0], list):
-        found = found[0]
+    if len(found) == 1 and not isinstance(found[0], list):
+        return [] if found[0] is None else [_value(field, found[0])]
+    found = elements_of(found)
+    if not found and b"SORTABLE" in field.flags:
+        raise UnfitError("An empty array cannot be sorted")
+    types, reason = _OF_SEVERAL.get(field.kind, ((), ""))
+    if reason and any(type(each) not in (*types, NoneType) for each in found):
+        raise UnfitError(reason)
     return [_value(field, each) for each in found if each is not None]
 
 

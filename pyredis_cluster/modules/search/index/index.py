@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -16,6 +16,7 @@ from pyredis_cluster.modules.search.index.contents import (
     JsonContent,
     UnfitError,
     bytes_of,
+    elements_of,
     tags_of,
     values_of,
 )
@@ -24,7 +25,7 @@ from pyredis_cluster.modules.search.index.shapes import Shapes
 from pyredis_cluster.modules.search.index.tables import Numbers, Points, Posting, Tags, Terms
 from pyredis_cluster.modules.search.index.vectors import Vectors, rounded
 from pyredis_cluster.modules.search.pipeline.expressions import parse_expression
-from pyredis_cluster.modules.search.pipeline.values import Row, is_true, value_of_node
+from pyredis_cluster.modules.search.pipeline.values import Row, Several, Value, is_true, value_of_node
 from pyredis_cluster.modules.search.schema.definition import LANGUAGES, Definition, Field, Kind
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import float_of_any_size
@@ -57,7 +58,7 @@ class Document:
     payload: bytes | None
     length: int
     highest_frequency: int
-    sortables: dict[bytes, bytes | float]
+    sortables: Row
 
 
 class Index:
@@ -190,11 +191,11 @@ class Index:
     def _add(self, key: bytes, content: Content, values: dict[bytes, list[Any]]) -> None:
         number = self.numbers[key] = self.last_number = self.last_number + 1
         postings = Postings(self.definition, self.settings, self._language(content))
-        sortables = {}
+        sortables: Row = {}
         for name, found in values.items():
             field = self.definition.fields[name]
-            if found and b"SORTABLE" in field.flags:
-                sortables[name] = _sortable(field, found[0], content)
+            if b"SORTABLE" in field.flags and (selected := content.select(field.path)) != [None]:
+                sortables[name] = self._sortable(field, selected, found)
             if name in self.bits:
                 postings.add(field, self.bits[name], found)
             elif isinstance(table := self.tables.get(name), Tags):
@@ -214,6 +215,13 @@ class Index:
             key, self._score(content), payload, postings.length, max(highest, 1), sortables
         )
         self._note_deadline(key, number)
+
+    def _sortable(self, field: Field, selected: Sequence[Any], values: list[Any]) -> Value:
+        node = (elements := elements_of(selected))[0]
+        first = None if node is None else _sort_value(field, values[0], node)
+        if self.reader is None or (elements is selected and len(selected) == 1):
+            return first
+        return Several(first, self.reader.text_of(list(selected)))
 
     def _note_deadline(self, key: bytes, number: int) -> None:
         value, now_ms = self.db.values[key], self.db.keyspace.now_ms
@@ -254,11 +262,10 @@ class Index:
             return False
 
 
-def _sortable(field: Field, value: object, content: Content) -> bytes | float:
+def _sort_value(field: Field, value: object, node: object) -> bytes | float:
     if isinstance(value, float):
         return value
     if not isinstance(value, bytes):  # A point or shape is sorted by its text.
-        node = content.select(field.path)[0]
         return node if isinstance(node, bytes) else bytes_of(str(node))
     if b"UNF" in field.flags:
         return value

@@ -20,8 +20,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from pyredis_cluster.modules.search.pipeline.budget import Budget
 from pyredis_cluster.modules.search.pipeline.functions import FUNCTIONS
-from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, is_true, number_of, plain
+from pyredis_cluster.modules.search.pipeline.values import (
+    Row,
+    Value,
+    compare,
+    is_true,
+    number_of,
+    plain,
+    whole,
+)
 from pyredis_cluster.modules.search.text.words import unescaped
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -55,7 +64,7 @@ _ARITHMETIC: Final[dict[bytes, Callable[[float, float], float]]] = {
     b"*": operator.mul,
     b"/": operator.truediv,
     b"^": math.pow,
-    b"%": lambda left, right: math.fmod(math.trunc(left), math.trunc(right)),
+    b"%": lambda left, right: math.fmod(whole(left), whole(right)),
 }
 _STRENGTHS: Final = {
     b"||": 1,
@@ -85,14 +94,15 @@ class _Token(NamedTuple):
     offset: int
 
 
-def parse_expression(text: bytes, is_redis_8: bool) -> Expression:
-    """Parse an expression. Raises CommandError."""
-    parser = _Parser(text, _STRENGTHS_OF_8 if is_redis_8 else _STRENGTHS)
+def parse_expression(text: bytes, is_redis_8: bool, budget: Budget | None = None) -> Expression:
+    """Parse an expression, whose functions count their arguments in `budget`. Raises CommandError."""
+    parser = _Parser(text, _STRENGTHS_OF_8 if is_redis_8 else _STRENGTHS, budget)
     return Expression(parser.whole(), tuple(dict.fromkeys(parser.properties)))
 
 
 class _Parser:
-    def __init__(self, text: bytes, strengths: dict[bytes, int]) -> None:
+    def __init__(self, text: bytes, strengths: dict[bytes, int], budget: Budget | None) -> None:
+        self._counted = budget.counted if budget else lambda value: value
         self._tokens = [
             _Token(str(each.lastgroup), each[str(each.lastgroup)], each.start())
             for each in _TOKEN.finditer(text)
@@ -181,7 +191,7 @@ class _Parser:
             raise CommandError(b"Unknown function name '%b'" % name)
         if not function.fewest <= len(arguments) <= function.most:
             raise CommandError(b"Invalid arguments for function '%b'" % name)
-        return lambda row: function.call(*[argument(row) for argument in arguments])
+        return lambda row: function.call(*[self._counted(argument(row)) for argument in arguments])
 
 
 class _NoValueError(CommandError):
@@ -196,9 +206,10 @@ def _property(row: Row, name: bytes) -> Value:
 
 def _exists(argument: Evaluate, row: Row) -> bool:
     try:
-        return plain(argument(row)) is not None
+        argument(row)  # Null exists.
     except _NoValueError:
         return False
+    return True
 
 
 def _matched_terms(row: Row, arguments: list[Evaluate]) -> Value:
@@ -212,8 +223,8 @@ def _combined(sign: bytes, left: Evaluate, right: Evaluate) -> Evaluate:
     if sign == b"||":
         return lambda row: float(is_true(left(row)) or is_true(right(row)))
     if sign in _COMPARISONS:
-        holds = _COMPARISONS[sign]
-        return lambda row: float(holds(compare(left(row), right(row)), 0))
+        holds, is_strict = _COMPARISONS[sign], sign not in (b"==", b"!=")
+        return lambda row: float(holds(compare(left(row), right(row), is_strict=is_strict), 0))
     return lambda row: _calculated(sign, number_of(left(row)), number_of(right(row)))
 
 
@@ -223,6 +234,6 @@ def _calculated(sign: bytes, left: float | None, right: float | None) -> float:
     try:
         return _ARITHMETIC[sign](left, right)
     except (ZeroDivisionError, ValueError):
-        return math.nan
+        return math.nan if sign != b"^" else -math.nan if left else math.inf
     except OverflowError:
-        return math.inf
+        return -math.inf if left < 0 and right % 2 else math.inf

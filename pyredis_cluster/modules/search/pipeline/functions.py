@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import calendar
 import math
 import re
 from collections.abc import Callable
@@ -10,7 +9,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.keyspace.geohash import distance_m
 from pyredis_cluster.modules.search.pipeline.dates import Date, date_of, formatted_date, parsed_date
-from pyredis_cluster.modules.search.pipeline.values import Value, number_of, plain, text_of
+from pyredis_cluster.modules.search.pipeline.values import Several, Value, number_of, plain, text_of, whole
 from pyredis_cluster.protocol.errors import CommandError
 
 MAX_FORMATTED_BYTES: Final = 16 << 20
@@ -24,14 +23,20 @@ class Function(NamedTuple):
     most: int = 1
 
 
+_TYPES: Final = {float: 1, bytes: 3, type(None): 4, list: 6, Several: 9}
+"""The numbers by which errors name the types."""
+
+
+def _wrong_type(value: Value, function: str, position: int, check: str) -> CommandError:
+    return CommandError(
+        f"Invalid type ({_TYPES[type(value)]}) for argument {position} in function '{function}'. "
+        f"VALIDATE_ARG__{check} was false."
+    )
+
+
 def _text(value: Value, function: str, position: int = 0) -> bytes:
-    value = plain(value)
     if not isinstance(value, bytes):
-        kind = 1 if isinstance(value, float) else 4 if value is None else 6
-        raise CommandError(
-            f"Invalid type ({kind}) for argument {position} in function '{function}'. "
-            "VALIDATE_ARG__STRING(v, 0) was false."
-        )
+        raise _wrong_type(value, function, position, "STRING(v, 0)")
     return value
 
 
@@ -45,18 +50,23 @@ def _numeric(function: Callable[[float], float], at_zero: float | None = None) -
         except OverflowError:
             return math.copysign(math.inf, number or 0)
         except ValueError:
-            return math.nan
+            return -math.nan
 
     return Function(call)
 
 
-def _of_date(function: Callable[[Date, int], int]) -> Function:
+def _of_date(function: Callable[[Date], int]) -> Function:
     def call(value: Value) -> Value:
         seconds = number_of(value)
         date = date_of(seconds) if seconds is not None and seconds >= 0 else None
-        return None if date is None or seconds is None else float(function(date, int(seconds)))
+        return None if date is None else float(function(date))
 
     return Function(call)
+
+
+def _minute(value: Value) -> Value:
+    seconds = number_of(value)
+    return seconds - seconds % 60 if seconds is not None and seconds >= 0 else None
 
 
 def _cased(function: Callable[[bytes], bytes]) -> Function:
@@ -64,11 +74,16 @@ def _cased(function: Callable[[bytes], bytes]) -> Function:
 
 
 def _substring(value: Value, offset: Value, length: Value) -> Value:
-    text, start, count = _text(value, "substr"), number_of(offset), number_of(length)
-    if start is None or count is None or not math.isfinite(start + count):
-        raise CommandError("Invalid type for substr. Expected number")
-    first = max(int(start) + len(text), 0) if start < 0 else int(start)
-    return text[first : max(len(text) + int(count), 0) if count < 0 else first + int(count)]
+    numbers = []
+    for position, number in enumerate((offset, length), 1):
+        if not isinstance(number, float):
+            raise _wrong_type(number, "substr", position, "TYPE(v, RSValue_Number)")
+        numbers.append(whole(number, 32))
+    if not isinstance(text := plain(value), bytes):
+        raise CommandError("Invalid type for substr. Expected string")
+    start, count = numbers
+    first = start if start >= 0 else start + len(text) if -start <= len(text) else len(text)
+    return text[first : max(len(text) + count, 0) if count < 0 else first + count]
 
 
 def _format(template: Value, *values: Value) -> Value:
@@ -84,7 +99,7 @@ def _format(template: Value, *values: Value) -> Value:
         for value in left:
             if found[1] != b"s":
                 raise CommandError("Unknown format specifier passed")
-            return b"(null)" if plain(value) is None else text_of(value)
+            return b"(null)" if value is None else text_of(value)
         raise CommandError("Not enough arguments for format")
 
     return re.sub(rb"(?s)%(.?)", filled, _text(template, "format"))
@@ -98,6 +113,8 @@ def _split(value: Value, separators: Value = b",", stripped: Value = b" ") -> Va
 
 def _contains(value: Value, part: Value) -> Value:
     text, wanted = _text(value, "contains"), _text(part, "contains", 1)
+    if len(wanted) < 2:
+        return float(text.count(wanted))
     count, at = 0, -1
     while (at := text.find(wanted, at + 1)) >= 0:  # Occurrences may overlap.
         count += 1
@@ -111,25 +128,36 @@ def _starts_with(value: Value, start: Value) -> Value:
 def _to_number(value: Value) -> Value:
     number = number_of(value)
     if number is None:
-        raise CommandError(b"to_number: cannot convert string '%b'" % text_of(value))
+        raise CommandError(b"to_number: cannot convert string '%b'" % text_of(value, b"(null)"))
     return number
 
 
 def _format_time(value: Value, template: Value = b"%FT%TZ") -> Value:
+    if not isinstance(template, bytes):
+        raise _wrong_type(template, "time", 1, "TYPE(v, RSValue_String)")
     seconds = number_of(value)
     date = None if seconds is None else date_of(seconds)
-    return None if date is None else formatted_date(date, _text(template, "timefmt", 1))
+    return None if date is None else formatted_date(date, template)
 
 
 def _geo_distance(*values: Value) -> Value:
     """Each of the two points is a text with both coordinates, or two numbers."""
-    parts: list[Value] = []
+    numbers: list[float | None] = []
     for value in values:
-        parts += re.split(rb"[ ,]+", text) if isinstance(text := plain(value), bytes) else [value]
-    numbers = [number for number in map(number_of, parts) if number is not None and math.isfinite(number)]
-    if len(parts) != 4 or len(numbers) != 4 or max(abs(numbers[1]), abs(numbers[3])) > 90:
+        if (number := number_of(value)) is not None or not isinstance(value, bytes):
+            numbers.append(number)
+        elif (
+            len(point := list(map(number_of, re.split(rb"[ ,]", value, maxsplit=1)))) == 2
+            and None not in point
+        ):
+            numbers += point
+        else:
+            raise CommandError("Invalid geo string")
+    known = [number for number in numbers[:4] if number is not None]
+    try:
+        return round(distance_m(*known), 2) if len(known) == 4 else math.nan
+    except ValueError:
         return math.nan
-    return round(distance_m(*numbers), 2)
 
 
 FUNCTIONS: Final = {
@@ -154,15 +182,15 @@ FUNCTIONS: Final = {
     b"parsetime": Function(
         lambda text, form: parsed_date(_text(text, "parsetime"), _text(form, "parsetime", 1)), 2, 2
     ),
-    b"minute": _of_date(lambda _, seconds: seconds - seconds % 60),
-    b"hour": _of_date(lambda _, seconds: seconds - seconds % 3600),
-    b"day": _of_date(lambda _, seconds: seconds - seconds % 86400),
-    b"month": _of_date(lambda date, _: calendar.timegm((date.year, date.month, 1, 0, 0, 0))),
-    b"dayofweek": _of_date(lambda date, _: date.isoweekday() % 7),
-    b"dayofmonth": _of_date(lambda date, _: date.day),
-    b"dayofyear": _of_date(lambda date, _: date.timetuple().tm_yday - 1),
-    b"monthofyear": _of_date(lambda date, _: date.month - 1),
-    b"year": _of_date(lambda date, _: date.year),
+    b"minute": Function(_minute),
+    b"hour": _of_date(lambda date: date.midnight + 3600 * date.moment.hour),
+    b"day": _of_date(lambda date: date.midnight),
+    b"month": _of_date(lambda date: date.midnight - 86400 * (date.moment.day - 1)),
+    b"dayofweek": _of_date(lambda date: date.moment.isoweekday() % 7),
+    b"dayofmonth": _of_date(lambda date: date.moment.day),
+    b"dayofyear": _of_date(lambda date: date.day_of_year),
+    b"monthofyear": _of_date(lambda date: date.moment.month - 1),
+    b"year": _of_date(lambda date: date.year),
     b"geodistance": Function(_geo_distance, 2, 4),
 }
 """By name. `exists`, `case` and `matched_terms` need more than values, and are in `expressions.py`."""

@@ -5,18 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import cmp_to_key
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.modules.search.arguments import Arguments
-from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, number_of, plain
+from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, number_of
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
     from pyredis_cluster.system import Random
 
 _LARGEST_SAMPLE: Final = 1000
-MAX_ELEMENTS: Final = 1_000_000
 Reduce = Callable[[Sequence[Row], "Random"], Value]
 
 
@@ -29,20 +27,22 @@ class Reducer:
 
 
 def _deviation(numbers: list[float]) -> float:
-    if len(numbers) < 2:
-        return 0.0
-    mean = sum(numbers) / len(numbers)
-    return math.sqrt(sum([(each - mean) * (each - mean) for each in numbers]) / (len(numbers) - 1))
+    """By Welford's method, whose rounding errors are those of the real module."""
+    mean = squares = 0.0
+    for count, number in enumerate(numbers, 1):
+        before, mean = mean, mean + (number - mean) / count
+        squares += (number - before) * (number - mean)
+    return math.sqrt(abs(squares) / (len(numbers) - 1)) if len(numbers) > 1 else 0.0
 
 
 _OF_NUMBERS: Final[dict[bytes, Callable[[list[float]], float]]] = {
     b"SUM": lambda numbers: sum(numbers, 0.0),
-    b"AVG": lambda numbers: sum(numbers) / len(numbers) if numbers else 0.0,
     b"MIN": lambda numbers: min(numbers, default=0.0),
     b"MAX": lambda numbers: max(numbers, default=0.0),
     b"STDDEV": _deviation,
 }
 _OTHERS: Final = (
+    b"AVG",
     b"COUNT_DISTINCT",
     b"COUNT_DISTINCTISH",
     b"TOLIST",
@@ -79,8 +79,10 @@ def parse_reducer(name: bytes, words: Sequence[bytes]) -> Reducer:
 def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
     if function in _OF_NUMBERS:
         return lambda rows, _: _OF_NUMBERS[function](_numbers(rows, source))
+    if function == b"AVG":  # As in the real module, a row without a number counts as 0.
+        return lambda rows, _: sum(_numbers(rows, source)) / len(rows)
     if function == b"TOLIST":
-        return lambda rows, _: _limited(_distinct(rows, source))
+        return lambda rows, _: _distinct(rows, source)
     if function == b"QUANTILE":
         share = rest.number(function)
         if not 0 <= share <= 1:
@@ -92,8 +94,8 @@ def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
         size = rest.integer(b"<sample size>")
         if size > _LARGEST_SAMPLE:
             raise CommandError("Sample size too large")
-        return lambda rows, random: _limited(_sample(_values(rows, source), size, random))
-    return lambda rows, _: float(len(_distinct(rows, source)))
+        return lambda rows, random: _sample(_values(rows, source), size, random)
+    return lambda rows, _: float(sum(value is not None for value in _distinct(rows, source)))
 
 
 def _first_value(source: bytes, rest: Arguments) -> Reducer:
@@ -102,18 +104,20 @@ def _first_value(source: bytes, rest: Arguments) -> Reducer:
     by = rest.take(b"FIRST_VALUE").removeprefix(b"@")
     sign = -1 if rest.keyword((b"ASC", b"DESC")) == b"DESC" else 1
 
-    @cmp_to_key
-    def order(first: Row, second: Row) -> int:
-        return sign * compare(first[by], second[by])
-
     def reduce(rows: Sequence[Row], _: Random) -> Value:
-        return min([row for row in rows if row.get(by) is not None], key=order, default=rows[0]).get(source)
+        """Null in `by` is the least value, but the real module takes a chosen one for the greatest."""
+        first, *others = [row for row in rows if source in row] or [{}]
+        value, best = first.get(source), first.get(by)
+        for row in others:
+            if (-sign if best is None else sign) * compare(row.get(by), best, is_strict=False) < 0:
+                value, best = row[source], row.get(by)
+        return value
 
     return Reducer(reduce, (source, by))
 
 
 def _values(rows: Sequence[Row], source: bytes) -> list[Value]:
-    return [row[source] for row in rows if plain(row.get(source)) is not None]
+    return [row[source] for row in rows if source in row]
 
 
 def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
@@ -121,17 +125,10 @@ def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
 
 
 def _distinct(rows: Sequence[Row], source: bytes) -> list[Value]:
-    return list({identity_of(value): value for value in _values(rows, source)}.values())
-
-
-def _limited(values: list[Value]) -> list[Value]:
-    """The values, unless they are too many: lists of lists can double with each GROUPBY."""
-    count, level = 0, [values]
-    while level:
-        if (count := count + sum(map(len, level))) > MAX_ELEMENTS:
-            raise CommandError(f"The list of a reducer is limited to {MAX_ELEMENTS} elements")
-        level = [each for inner in level for each in inner if isinstance(each, list)]
-    return values
+    distinct: dict[object, Value] = {}
+    for value in _values(rows, source):
+        distinct.setdefault(identity_of(value), value)
+    return list(distinct.values())
 
 
 def _quantile(ordered: list[float], share: float) -> float:

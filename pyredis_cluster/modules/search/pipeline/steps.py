@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cmp_to_key
 from itertools import islice, product
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.modules.search.pipeline.budget import ELEMENT_BYTES, Budget
 from pyredis_cluster.modules.search.pipeline.expressions import Expression
 from pyredis_cluster.modules.search.pipeline.reducers import Reducer
-from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, is_true, plain
+from pyredis_cluster.modules.search.pipeline.values import (
+    Row,
+    Several,
+    Value,
+    compare,
+    identity_of,
+    is_true,
+    plain,
+)
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
@@ -52,6 +62,11 @@ class Arrange:
     offset: int = 0
     limit: int | None = None
 
+    @property
+    def end(self) -> int:
+        """The place after the last row that is kept."""
+        return min(self.offset + (DEFAULT_LIMIT if self.limit is None else self.limit), sys.maxsize)
+
 
 Step = Apply | Filter | Group | Arrange
 
@@ -63,8 +78,11 @@ class Run:
     the last GROUPBY has delivered so far, which is all of them only after a sorting or grouping.
     """
 
-    def __init__(self, rows: Iterable[Row], steps: Sequence[Step], random: Random) -> None:
+    def __init__(
+        self, rows: Iterable[Row], steps: Sequence[Step], random: Random, budget: Budget | None = None
+    ) -> None:
         self.total = 0
+        self._budget = budget or Budget()
         self._random = random
         self._rows = self._counted(rows)
         for step in steps:
@@ -82,7 +100,7 @@ class Run:
         match step:
             case Apply(expression, name):
                 for row in rows:
-                    row[name] = expression.evaluate(row)
+                    row[name] = self._budget.counted(expression.evaluate(row))
                     yield row
             case Filter(expression):
                 yield from (row for row in rows if is_true(expression.evaluate(row)))
@@ -92,19 +110,24 @@ class Run:
                 yield from groups
             case Arrange(keys, offset, limit):
                 ordered = iter(sorted_rows(list(rows), keys)) if keys or limit == 0 else rows
-                yield from islice(islice(ordered, offset, None), DEFAULT_LIMIT if limit is None else limit)
+                yield from islice(ordered, min(offset, step.end), step.end)
 
     def _grouped(self, step: Group, rows: Iterable[Row]) -> list[Row]:
         groups: dict[object, tuple[tuple[Value, ...], list[Row]]] = {}
         for row in rows:
             choices = [_elements(row.get(key)) for key in step.keys]
-            if max(math.prod(map(len, choices)), len(groups) + 1) > MAX_GROUPS:
+            count = math.prod(map(len, choices))
+            if max(count, len(groups) + 1) > MAX_GROUPS:
                 raise CommandError(f"GROUPBY is limited to {MAX_GROUPS} groups")
+            self._budget.spend((count - 1) * ELEMENT_BYTES * (len(step.keys) + len(step.reducers)))
             for values in product(*choices):
                 groups.setdefault(identity_of(list(values)), (values, []))[1].append(row)
         return [
             dict(zip(step.keys, values, strict=True))
-            | {name: reducer.reduce(members, self._random) for name, reducer in step.reducers.items()}
+            | {
+                name: self._budget.counted(reducer.reduce(members, self._random))
+                for name, reducer in step.reducers.items()
+            }
             for values, members in groups.values()
         ]
 
@@ -121,7 +144,9 @@ def sorted_rows(rows: list[Row], keys: Sequence[tuple[bytes, bool]]) -> list[Row
     """
     ordered = rows[::-1] if keys and keys[-1][1] else rows
     for name, descends in reversed(keys):
-        having = [(plain(row[name]), row) for row in ordered if name in row]
+        having = [(row[name], row) for row in ordered if name in row]
+        if all(isinstance(value, Several) for value, _ in having):
+            having = [(plain(value), row) for value, row in having]
         kinds = {type(value) for value, _ in having}
         order = None if kinds in ({bytes}, {float}) else cmp_to_key(compare)
         having.sort(key=lambda pair: order(pair[0]) if order else pair[0], reverse=descends)  # type: ignore[arg-type,return-value]

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import float_of_any_size
 from pyredis_cluster.protocol.reply import Reply
 
@@ -12,7 +14,11 @@ if TYPE_CHECKING:
 
 
 class Several(NamedTuple):
-    """All that a JSON path has selected, from dialect 3 on. Steps use `first`, and replies have `shown`."""
+    """All that a JSON path has selected, from dialect 3 on or as an array in a SORTABLE field.
+
+    Steps use `first`, and replies have `shown`. As in the real module, it is false, equals no text, and most
+    functions of texts refuse it.
+    """
 
     first: Value
     shown: bytes | list[Node]
@@ -42,48 +48,62 @@ def plain(value: Value) -> bytes | float | list[Value] | None:
 
 
 def number_of(value: Value) -> float | None:
-    """The number that a value is or contains, or None."""
+    """The number that a value is or contains, or None. An empty text is 0."""
     value = plain(value)
-    return (
-        value if isinstance(value, float) else float_of_any_size(value) if isinstance(value, bytes) else None
-    )
+    if isinstance(value, bytes):
+        return float_of_any_size(value.lstrip()) if value else 0.0
+    return value if isinstance(value, float) else None
 
 
-def text_of(value: Value) -> bytes:
+def whole(number: float, bits: int = 64) -> int:
+    """A number as the real module makes an integer of it: the least one, if it does not fit."""
+    return int(number) if abs(number) < 1 << (bits - 1) else -1 << (bits - 1)
+
+
+def text_of(value: Value, null: bytes = b"") -> bytes:
     """A value as text. Numbers have twelve digits at most, unless they are whole."""
     value = plain(value)
     if isinstance(value, float):
-        return b"%d" % value if value.is_integer() and abs(value) < _LARGEST_WHOLE else b"%.12g" % value
-    return value if isinstance(value, bytes) else b""
+        if value.is_integer() and abs(value) < _LARGEST_WHOLE:
+            return b"%d" % value
+        return b"-nan" if math.isnan(value) and math.copysign(1, value) < 0 else b"%.12g" % value
+    return value if isinstance(value, bytes) else null if value is None else b""
 
 
 def is_true(value: Value) -> bool:
     """Whether a value passes a filter."""
-    return bool(plain(value))
+    return bool(value) and not isinstance(value, Several)
 
 
-def compare(first: Value, second: Value) -> int:
+def compare(first: Value, second: Value, *, is_strict: bool = True) -> int:
     """Below, equal to or above 0, as `first` is to `second`.
 
-    Null is below everything. A text is compared with a number as a number if it is one.
+    Null is below everything. A value is compared with a number as a number. If it is none, that raises
+    CommandError, or without `is_strict` both are compared as texts.
     """
-    first, second = plain(first), plain(second)
+    if isinstance(first, Several) and isinstance(second, Several):
+        first, second = first.first, second.first
     if first is None or second is None:
         return (first is not None) - (second is not None)
     if isinstance(first, list) and isinstance(second, list):
-        return compare(first[0], second[0]) if first and second else len(first) - len(second)
+        if first and second:
+            return compare(first[0], second[0], is_strict=is_strict)
+        return len(first) - len(second)
     if isinstance(first, float) or isinstance(second, float):
         left, right = number_of(first), number_of(second)
         if left is not None and right is not None:
             return (left > right) - (left < right)
-    texts = text_of(first), text_of(second)
+        if is_strict:
+            text = text_of(first if left is None else second, b"(null)")
+            raise CommandError(b"Error converting string '%b' to number" % text)
+    texts = [b"" if isinstance(each, Several) else text_of(each) for each in (first, second)]
     return (texts[0] > texts[1]) - (texts[0] < texts[1])
 
 
 def identity_of(value: Value) -> object:
-    """A hashable object that is equal for equal values."""
+    """A hashable object that is equal for equal values, and as in the real module for "" and 0."""
     value = plain(value)
-    return tuple(map(identity_of, value)) if isinstance(value, list) else value
+    return tuple(map(identity_of, value)) if isinstance(value, list) else 0.0 if value == b"" else value
 
 
 def reply_of(value: Value) -> Reply:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import islice
-from typing import TYPE_CHECKING, Final
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice, takewhile, tee
+from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.modules.search.arguments import Arguments
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS
-from pyredis_cluster.modules.search.pipeline.steps import Run, sorted_rows
-from pyredis_cluster.modules.search.pipeline.values import Row, reply_of
+from pyredis_cluster.modules.search.pipeline.steps import Apply, Arrange, Filter, Run, Step, sorted_rows
+from pyredis_cluster.modules.search.pipeline.values import Row, Several, plain, reply_of
+from pyredis_cluster.modules.search.requests.loading import FIRST_WITH_ARRAYS
 from pyredis_cluster.modules.search.requests.options import Found, Query
 from pyredis_cluster.modules.search.requests.planning import STEPS, Plan
 from pyredis_cluster.modules.search.requests.replies import Part, results_map
@@ -59,14 +62,46 @@ class AggregateRequest:
                 self.idle_ms = min(rest.integer(option, 1), self.idle_ms)
 
     def run(self, index: Index) -> tuple[Part, Found]:
-        """The rows of one index, before any step."""
-        found = Found(index, self.query)
-        numbers = list(found.numbers) if found.nearest else sorted(found.numbers)
-        rows = list(self.plan.rows(found, self.query, numbers, [SCORE] * self._adds_scores))
-        if self._adds_scores:
-            for row, score in zip(rows, found.scorer.scores(numbers).values(), strict=True):
-                row[SCORE] = score
-        return Part(len(rows), rows, found.nearest, found.warnings), found
+        """The rows of one index, before any step. Those that the first LIMIT surely drops are not read."""
+        found, steps = Found(index, self.query), self.plan.steps
+        before = list(takewhile(lambda step: isinstance(step, Apply | Filter), steps))
+        step = next(iter(steps[len(before) :]), None)
+        rows = self._rows(self.plan, found, found.in_order())
+        if isinstance(step, Arrange) and not step.keys and step.limit != 0:
+            if any(isinstance(each, Filter) for each in before):
+                rows = _until_enough(rows, [*before, step], self.plan)
+            else:
+                rows = islice(rows, step.end)
+        elif isinstance(step, Arrange) and not before and not found.nearest and step.end < len(found.numbers):
+            rows = self._rows(self.plan, found, self._best(found, step) if step.limit != 0 else ())
+            return Part(len(found.numbers), list(rows), None, found.warnings), found
+        kept = list(rows)
+        return Part(len(kept), kept, found.nearest, found.warnings), found
+
+    def _rows(self, plan: Plan, found: Found, numbers: Iterable[int]) -> Iterator[Row]:
+        if not self._adds_scores:
+            return plan.rows(found, self.query, numbers)
+        numbers, scored = tee(numbers)
+        rows = plan.rows(found, self.query, numbers, [SCORE])
+        return (
+            row | {SCORE: found.scorer.scores([each])[each]} for row, each in zip(rows, scored, strict=True)
+        )
+
+    def _best(self, found: Found, step: Arrange) -> list[int]:
+        """The documents up to the end of a sorting, in the order of indexing."""
+        numbers = sorted(found.numbers)
+        rows = list(self._rows(self.plan.for_sorting(step), found, numbers))
+        best = set(map(id, sorted_rows(rows, step.keys)[: step.end]))
+        return [number for number, row in zip(numbers, rows, strict=True) if id(row) in best]
+
+
+def _until_enough(rows: Iterator[Row], steps: Sequence[Step], plan: Plan) -> Iterator[Row]:
+    """The rows that these steps, none of which groups, take before they end or fail."""
+    rows, copies = tee(rows)
+    run = Run(map(dict, copies), steps, cast("Random", None), plan.budget)  # Only groups are random.
+    with suppress(CommandError):  # The merge meets it again, and knows whether it is the first row.
+        deque(run, maxlen=0)
+    return islice(rows, run.total)
 
 
 class Aggregation:
@@ -79,7 +114,8 @@ class Aggregation:
             rows = sorted_rows(rows, [(nearest[0], False)])[: nearest[1]]
         self.request = request
         self._parts = [part._replace(rows=[]) for part in parts]
-        self._run = Run(rows, request.plan.steps, random)
+        self._run = Run(rows, request.plan.steps, random, request.plan.budget)
+        self._run.total = sum(part.total - len(part.rows) for part in parts)  # the rows that were not read
         self.is_over = False
 
     def reply(self, resp: int) -> Reply:
@@ -101,10 +137,17 @@ class Aggregation:
         if b"NOCONTENT" in self.request.query.flags:
             entries: list[dict[bytes, Reply]] = [{} for _ in rows]
         else:
-            entries = [{b"extra_attributes": shown(row)} for row in rows]
+            entries = [{b"extra_attributes": shown(self._without_arrays(row))} for row in rows]
         if resp == 2:
             return [total, *[value for entry in entries for value in entry.values()]]
         return results_map(total, entries, self._parts, expands=self.request.query.expands)
+
+    def _without_arrays(self, row: Row) -> Row:
+        """Before dialect 3, a SORTABLE array shows its first element, unless APPLY has copied it."""
+        if self.request.query.dialect >= FIRST_WITH_ARRAYS or Several not in map(type, row.values()):
+            return row
+        copies = {step.name for step in self.request.plan.steps if isinstance(step, Apply)}
+        return {name: value if name in copies else plain(value) for name, value in row.items()}
 
 
 def shown(row: Row) -> dict[bytes, Reply]:

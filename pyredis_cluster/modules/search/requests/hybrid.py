@@ -160,7 +160,7 @@ class HybridRequest:
         names = [SCORE, *([self._aliases[_COMBINED]] if _COMBINED in self._aliases else ())]
         ranking = sorted(combined, key=lambda key: -combined[key])
         fused = [{KEY: key, **dict.fromkeys(names, combined[key]), **rows[key]} for key in ranking]
-        results = list(map(self._shown, Run(fused, self._plan.steps, random)))
+        results = list(map(self._shown, Run(fused, self._plan.steps, random, self._plan.budget)))
         warnings = status(sorted({warning for part in parts for warning in part.warnings}))
         return named(
             {

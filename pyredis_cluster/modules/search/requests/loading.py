@@ -8,14 +8,21 @@ from typing import Final, NamedTuple, cast
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.search.index.contents import Content, HashContent
 from pyredis_cluster.modules.search.index.index import Document
-from pyredis_cluster.modules.search.pipeline.values import Row, Several, Value, number_of, value_of_node
+from pyredis_cluster.modules.search.pipeline.values import (
+    Row,
+    Several,
+    Value,
+    number_of,
+    plain,
+    value_of_node,
+)
 from pyredis_cluster.modules.search.requests.options import Found, Query
 from pyredis_cluster.modules.search.schema.definition import Kind
 from pyredis_cluster.protocol.errors import CommandError
 
 KEY: Final = b"__key"
 _WHOLE_DOCUMENT: Final = b"$"
-_FIRST_WITH_ARRAYS: Final = 3
+FIRST_WITH_ARRAYS: Final = 3
 """From this dialect on, a JSON path yields all that it selects, not only the first."""
 
 
@@ -46,7 +53,7 @@ class Loader:
         self._index = found.index
         self._fields = found.index.definition.fields
         self._distances = found.distances
-        self._has_arrays = found.index.definition.is_json and query.dialect >= _FIRST_WITH_ARRAYS
+        self.has_arrays = found.index.definition.is_json and query.dialect >= FIRST_WITH_ARRAYS
         self._expands = query.expands
 
     def distances(self, number: int) -> Row:
@@ -75,34 +82,35 @@ class Loader:
                 row |= {name: self._distances[source][number]} if number in self._distances[source] else {}
             elif self._is_kept_as_it_is(source, document):
                 row[name] = document.sortables[source]
-            elif content is not None and (found := self._select(content, source)):
+            elif content is not None and self._is_shown(source, found := self._select(content, source)):
                 row[name] = self._value(source, found)
         return row
 
-    def sort_value(self, number: int, name: bytes) -> Value:
-        """The value by which a document is sorted; None if it has none."""
-        document = self._index.documents[number]
-        if name in self._distances:
-            return self._distances[name].get(number)
-        if b"SORTABLE" in self._fields[name].flags:
-            return document.sortables.get(name)
-        value = self.chosen(number, [Wanted(name, name)]).get(name)
-        return value.first if isinstance(value, Several) else value
+    def sort_key(self, number: int, name: bytes) -> Row:
+        """The value by which a document is sorted, as `name`; empty if it has none."""
+        if name not in self._distances and b"SORTABLE" in self._fields[name].flags:
+            sortables = self._index.documents[number].sortables
+            return {name: sortables[name]} if name in sortables else {}
+        return self.chosen(number, [Wanted(name, name)])
 
     def sort_field(self, number: int, name: bytes | None) -> Row:
         """The field by which the documents are sorted, which a reply without RETURN has first."""
-        if name is None or self._has_arrays:
+        if name is None or self.has_arrays:
             return self.chosen(number, [Wanted(name, name)] if name else ())
-        value = self.sort_value(number, name)
-        return {} if value is None else {name: value}
+        return {key: plain(value) for key, value in self.sort_key(number, name).items()}
+
+    def _is_shown(self, name: bytes, found: Sequence[bytes | Node]) -> bool:
+        """From dialect 3 on, an empty array counts as missing, and so does null in a SORTABLE field."""
+        if not found or not self.has_arrays:
+            return bool(found)
+        is_sortable = name in self._fields and b"SORTABLE" in self._fields[name].flags
+        return found[0] != [] and not (is_sortable and found == [None])
 
     def _is_kept_as_it_is(self, name: bytes, document: Document) -> bool:
         """Whether the index has the value of a field unchanged, so that the key is not read."""
         if name not in document.sortables or b"UNF" not in self._fields[name].flags:
             return False
-        content = self._index.content(document.key) if self._index.definition.is_json else None
-        found = self._select(content, name) if content else ()
-        return len(found) < 2 and not any(isinstance(each, list) for each in found)
+        return not isinstance(document.sortables[name], Several)
 
     def _select(self, content: Content, source: bytes) -> Sequence[bytes | Node]:
         field = self._fields.get(source)
@@ -113,7 +121,7 @@ class Loader:
     def _value(self, source: bytes, found: Sequence[bytes | Node]) -> Value:
         reader = self._index.reader
         first = value_of_node(found[0], reader)
-        if self._has_arrays and reader is not None:
+        if self.has_arrays and reader is not None:
             nodes = cast("list[Node]", list(found))
             inner = value_of_node(found[0][0], reader) if found[0] and isinstance(found[0], list) else first
             return Several(inner, nodes if self._expands else reader.text_of(nodes))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import islice
 
 from pyredis_cluster.modules.search.arguments import Arguments
 from pyredis_cluster.modules.search.index.index import Index
@@ -19,6 +20,7 @@ from pyredis_cluster.modules.search.settings import HIGHEST_DIALECT, Settings
 from pyredis_cluster.protocol.errors import CommandError
 
 _FLAGS = (b"VERBATIM", b"NOSTOPWORDS", b"INORDER", b"WITHCOUNT", b"WITHOUTCOUNT", b"NOCONTENT")
+_TESTED_FIRST = 200
 
 
 @dataclass(slots=True)
@@ -134,15 +136,37 @@ class Found:
         self.match = matching.match(self.root)
         self.distances = matching.distances
         self.warnings = [b"Max prefix expansions limit was reached"] * matching.was_cut
-        self.numbers: Collection[int] = self.match.documents()
+        self._in_keys = query.in_keys
+
+    @cached_property
+    def numbers(self) -> Collection[int]:
         """The numbers of the documents."""
-        if query.in_keys is not None:
-            wanted = set(map(index.numbers.get, query.in_keys))
-            self.numbers = [number for number in self.numbers if number in wanted]
+        index = self.index
+        if self._in_keys is None:
+            numbers = self.match.documents()
+        else:
+            wanted = set(filter(None, map(index.numbers.get, self._in_keys)))
+            among = self.match.documents() if self.nearest else wanted
+            numbers = [number for number in among if number in wanted and self.match.has(number)]
         if (hidden := index.db.keyspace.hidden) is not None:  # keys of a slot that has not arrived yet
-            self.numbers = [
-                number for number in self.numbers if not hidden.hides(index.documents[number].key)
-            ]
+            return [number for number in numbers if not hidden.hides(index.documents[number].key)]
+        return numbers
+
+    def in_order(self) -> Iterator[int]:
+        """The `numbers` in the order of indexing, or of distance for KNN.
+
+        A query that finds much of the index tests the oldest documents before it lists all.
+        """
+        if self.nearest:
+            yield from self.numbers
+            return
+        documents, last = self.index.documents, 0
+        is_restricted = self._in_keys is not None or self.index.db.keyspace.hidden is not None
+        if not is_restricted and self.match.size > max(len(documents) // 20, _TESTED_FIRST):
+            for last in islice(documents, _TESTED_FIRST):
+                if self.match.has(last):
+                    yield last
+        yield from sorted([number for number in self.numbers if number > last])
 
     @cached_property
     def scorer(self) -> Scorer:

@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from pyredis_cluster.modules.search.arguments import Arguments, bad
-from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS, parse_expression
+from pyredis_cluster.modules.search.pipeline.budget import Budget
+from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS, Expression, parse_expression
 from pyredis_cluster.modules.search.pipeline.reducers import parse_reducer
 from pyredis_cluster.modules.search.pipeline.steps import DEFAULT_LIMIT, Apply, Arrange, Filter, Group, Step
 from pyredis_cluster.modules.search.pipeline.values import Row
@@ -29,6 +30,7 @@ class Plan:
         self.wanted: list[Wanted] = []
         self.loads_all = False
         self.steps: list[Step] = []
+        self.budget = Budget()
 
     def take(self, option: bytes, rest: Arguments) -> None:
         """Take what follows one of the `STEPS`."""
@@ -44,9 +46,9 @@ class Plan:
             case b"APPLY":
                 text = rest.take(option)
                 name = rest.take(b"AS") if rest.accept(b"AS") else text
-                self.steps.append(Apply(parse_expression(text, self._settings.is_redis_8), name))
+                self.steps.append(Apply(self._expression(text), name))
             case b"FILTER":
-                self.steps.append(Filter(parse_expression(rest.take(option), self._settings.is_redis_8)))
+                self.steps.append(Filter(self._expression(rest.take(option))))
             case b"GROUPBY":
                 self.steps.append(_group(rest))
             case b"SORTBY":
@@ -54,6 +56,16 @@ class Plan:
             case b"LIMIT":
                 step = self.arrangement()
                 step.offset, step.limit = take_limit(rest, self._settings, b"MAXAGGREGATERESULTS")
+
+    def _expression(self, text: bytes) -> Expression:
+        return parse_expression(text, self._settings.is_redis_8, self.budget)
+
+    def for_sorting(self, step: Arrange) -> Plan:
+        """A plan that loads no more than the keys of `step`, which is the first step."""
+        plan, names = Plan(self._settings), dict(step.keys)
+        plan.wanted = [each for each in self.wanted if each.name in names]
+        plan.loads_all, plan.steps = self.loads_all, [step]
+        return plan
 
     def keep_at_most(self, most: int) -> None:
         """Apply MAXAGGREGATERESULTS: it cuts each sorting short, and is the last LIMIT if there is none."""
@@ -76,22 +88,28 @@ class Plan:
     def rows(
         self, found: Found, query: Query, numbers: Iterable[int], given: Collection[bytes] = ()
     ) -> Iterator[Row]:
-        """The row of each document, with all that the steps read. The caller adds the `given` ones."""
+        """The row of each document, with all that the steps read. The caller adds the `given` ones.
+
+        The properties are checked at once, and each document is read when its row is asked for.
+        """
         index, loader = found.index, Loader(found, query)
         needed = self._needed(index.definition.fields, {*found.distances, *given})
         fields = [index.definition.fields[name] for name in needed if name != MATCHED_TERMS]
-        sortable = [field.name for field in fields if b"SORTABLE" in field.flags]
+        sortable = [field.name for field in fields if b"SORTABLE" in field.flags and not loader.has_arrays]
         wanted = self.wanted + [
             Wanted(field.name, field.name) for field in fields if field.name not in sortable
         ]
-        for number in numbers:
+
+        def row_of(number: int) -> Row:
             row = loader.distances(number) | (loader.whole(number) if self.loads_all else {})
             row |= loader.chosen(number, wanted) if wanted else {}
             sortables = index.documents[number].sortables
             row |= {name: sortables[name] for name in sortable if name in sortables and name not in row}
             if MATCHED_TERMS in needed:
                 row[MATCHED_TERMS] = [match.term for match in terms_that_found(found.match, number)]
-            yield row
+            return row
+
+        return map(row_of, numbers)
 
     def _needed(self, fields: dict[bytes, Field], given: set[bytes]) -> list[bytes]:
         """The fields of the schema that steps read without a LOAD. Unknown properties are an error."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from pyredis_cluster.modules.search.arguments import Arguments
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.pipeline.steps import DEFAULT_LIMIT, sorted_rows
-from pyredis_cluster.modules.search.pipeline.values import Row, Value, reply_of
+from pyredis_cluster.modules.search.pipeline.values import Row, plain, reply_of
 from pyredis_cluster.modules.search.query import nodes
 from pyredis_cluster.modules.search.query.conditions import bound, circle
 from pyredis_cluster.modules.search.query.scoring import Explanation
@@ -41,15 +41,18 @@ class Hit(NamedTuple):
     score: float
     explanation: Explanation | None
     payload: bytes | None
-    sort_value: Value
+    sort_key: Row
     distance: float
     fields: Row
 
 
 class SearchRequest:
-    """The arguments of FT.SEARCH after the index. Raises CommandError."""
+    """The arguments of FT.SEARCH after the index. Raises CommandError.
 
-    def __init__(self, words: Sequence[bytes], settings: Settings) -> None:
+    A server that `is_alone` has no other shards, and so reads only the documents of the page.
+    """
+
+    def __init__(self, words: Sequence[bytes], settings: Settings, *, is_alone: bool = False) -> None:
         self.query = Query(words[0], settings[b"DEFAULT_DIALECT"])
         self._flags = self.query.flags
         self._offset, self._count = 0, DEFAULT_LIMIT
@@ -64,6 +67,7 @@ class SearchRequest:
             else:
                 self.query.take_option(rest)
         self._count = min(self._count, settings[b"MAXSEARCHRESULTS"] - self._offset)
+        self._is_alone = is_alone
         if b"EXPLAINSCORE" in self._flags and b"WITHSCORES" not in self._flags:
             raise CommandError("EXPLAINSCORE must be accompanied with WITHSCORES")
 
@@ -96,23 +100,26 @@ class SearchRequest:
             raise CommandError(b"Property `%b` not loaded nor in schema" % name)
         self._decoration.check(index)
         # With KNN, any of a shard's nearest documents may be among the nearest of all shards.
-        count = len(found.numbers) if found.nearest else self._count and self._offset + self._count
-        is_scored = count and (name is None or b"WITHSCORES" in self._flags)
-        scores = found.scorer.scores(found.numbers) if is_scored else {}
+        sends_all = found.nearest and not self._is_alone
+        count = len(found.numbers) if sends_all else self._count and self._offset + self._count
+        scores = found.scorer.scores(found.numbers) if count and name is None else {}
         if name is None:
             best = heapq.nlargest(count, sorted(scores), key=scores.__getitem__)
         else:
-            values = [(number, loader.sort_value(number, name)) for number in sorted(found.numbers) if count]
-            best = self._in_order(values)[:count]
+            numbers = sorted(found.numbers) if count else []
+            best = [
+                numbers[at] for at in self._order([loader.sort_key(each, name) for each in numbers])[:count]
+            ]
+        best = best[self._offset if self._is_alone else 0 :]
+        if name is not None and b"WITHSCORES" in self._flags:
+            scores = found.scorer.scores(best)
         hits = [self._hit(number, scores.get(number, 0.0), found, loader) for number in best]
         return Part(len(found.numbers), hits, found.nearest, found.warnings), found
 
-    def _in_order(self, values: Sequence[tuple[int, Value]]) -> list[int]:
-        """The numbers of these pairs, in the order of their values."""
-        rows: list[Any] = [
-            {b"": number} | ({} if value is None else {b"by": value}) for number, value in values
-        ]
-        return [row[b""] for row in sorted_rows(rows, [(b"by", self._descends)])]  # type: ignore[misc]
+    def _order(self, keys: list[Row]) -> list[int]:
+        """The places of these sort keys, in their order."""
+        places = {id(key): at for at, key in enumerate(keys)}
+        return [places[id(key)] for key in sorted_rows(keys, [(self._sorted_by or b"", self._descends)])]
 
     def _hit(self, number: int, score: float, found: Found, loader: Loader) -> Hit:
         document, name = found.index.documents[number], self._sorted_by
@@ -128,7 +135,7 @@ class SearchRequest:
             score,
             found.scorer.explain(number) if b"EXPLAINSCORE" in self._flags else None,
             document.payload,
-            None if name is None else loader.sort_value(number, name),
+            {} if name is None else loader.sort_key(number, name),
             found.distances.get(found.nearest[0], {}).get(number, 0.0) if found.nearest else 0.0,
             self._decoration.applied(fields, self._wanted or (), found, number),
         )
@@ -144,10 +151,8 @@ class SearchRequest:
             if self._sorted_by is None:
                 hits.sort(key=lambda hit: -hit.score)
             else:
-                hits = [
-                    hits[at] for at in self._in_order([(at, hit.sort_value) for at, hit in enumerate(hits)])
-                ]
-        entries = [self._entry(hit) for hit in hits[self._offset : self._offset + self._count]]
+                hits = [hits[at] for at in self._order([hit.sort_key for hit in hits])]
+        entries = list(map(self._entry, hits[0 if self._is_alone else self._offset :][: self._count]))
         if resp == 2:
             return [total, *[value for entry in entries for value in entry.values()]]
         return results_map(total, entries, parts, expands=self.query.expands)
@@ -160,7 +165,7 @@ class SearchRequest:
         if b"WITHPAYLOADS" in flags:
             entry[b"payload"] = hit.payload
         if b"WITHSORTKEYS" in flags:
-            value = hit.sort_value
+            value = plain(hit.sort_key.get(self._sorted_by or b""))
             entry[b"sortkey"] = (
                 b"$" + value
                 if isinstance(value, bytes)
