@@ -2,10 +2,12 @@
 
 import json
 import struct
+from itertools import permutations
 from random import Random
 
 WORDS = "red green blue dog dogs running runs run cats cat the of apple apples applied x1 12 Über".split()  # noqa: SIM905
 TAGS = ["aa", "ab", "Bb", "c d", "e-f", "12"]
+OPERATORS = [" ", "|", " -", " the "]
 SCHEMA = {
     "title": "TEXT WEIGHT 2 SORTABLE",
     "body": "TEXT",
@@ -46,12 +48,20 @@ def writes(random: Random, count, is_json):
         )
 
 
-def _text(random, depth, operators=(" ", "|", " -", " the ")):
+def last_write(is_json):
+    """A document with all words and phrases, for the reason that `search_combinations.writes` gives."""
+    text = " ".join(map(" ".join, permutations(WORDS, 2)))
+    if is_json:
+        return ["JSON.SET", "last", "$", json.dumps({"title": text, "body": text, "rank": -1})]
+    return ["HSET", "last", "title", text, "body", text, "rank", -1]
+
+
+def _text(random, depth):
     first, second = random.sample([word for word in WORDS if word not in ("the", "of")], 2)
     simple = [first, first, f"{first[:2]}*", f"*{second[-2:]}", f"%{first}%", f'"{first} {second}"']
     if not depth or random.random() < 0.5:
         return random.choice(simple)
-    return f"({_text(random, depth - 1)}{random.choice(operators)}{_text(random, depth - 1)})"
+    return f"({_text(random, depth - 1)}{random.choice(OPERATORS)}{_text(random, depth - 1)})"
 
 
 def query(random: Random, dialect, depth=2):
@@ -59,14 +69,14 @@ def query(random: Random, dialect, depth=2):
     if depth and random.random() < 0.6:
         left, right = query(random, dialect, depth - 1), query(random, dialect, depth - 1)
         return random.choice(
-            [f"{left} {right}", f"({left})|({right})", f"({left}) -({right})", f"({left} ~{right})"]
+            [f"{left}{joint}{right}" for joint in (" ", "|", " -", " ~")]
+            + [f"({left})|({right})", f"({left}) -({right})", f"({left} ~{right})"]
         )
     tags = "|".join(tag.replace(" ", "\\ ").replace("-", "\\-") for tag in random.sample(TAGS, 2))
     low = random.randint(-5, 15)
     choices = [
         _text(random, 2),
-        # The real module sometimes negates a word in all fields, so there is no `-` within a field.
-        f"@{random.choice(['title', 'body', 'title|body'])}:({_text(random, 1, ' |')})",
+        f"@{random.choice(['title', 'body', 'title|body'])}:({_text(random, 1)})",
         f"@{random.choice(['tag', 'kind'])}:{{{tags}}}",
         f"@price:[{random.choice(['', '('])}{low} {random.choice([low + 5, '+inf'])}]",
         f"@place:[11 51 {random.randint(10, 90)} km]",

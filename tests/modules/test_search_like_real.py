@@ -1,13 +1,15 @@
-"""Random queries on random documents get the replies of the real module."""
+"""Queries and aggregations get the replies of the real module: all ordinary ones, and random ones."""
 
 import os
+from collections import Counter
 from random import Random
 
 import pytest
 
 from pyredis_cluster import Server
-from tests.modules import random_search
+from tests.modules import random_search, search_samples
 from tests.modules.recorded import Talk, notation, real_modules
+from tests.modules.search_calculations import stated_difference
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 
@@ -20,6 +22,36 @@ def ports():
         yield real.port, ours.port
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", search_samples.SETS)
+def test_all_ordinary_requests(ports, name):
+    """Prints the counts, which `-s` shows."""
+    requests = list(search_samples.SETS[name][1]())
+    real, ours = (search_samples.replies(port, name, requests) for port in ports)
+    counts = Counter()
+    for request, expected, reply in zip(requests, real, ours, strict=True):
+        outcome = "same refusal" if expected.startswith("-") else "same rows"
+        if reply != expected:
+            outcome = stated_difference(request, expected, reply)
+            assert outcome, f"{request}: {reply} instead of {expected}"
+        counts[outcome] += 1
+    print(name, dict(counts))
+
+
+def test_the_real_module_loses_a_document_after_a_negated_field(ports):
+    """The reason for the last document of `search_combinations.writes`, and a stated difference."""
+    found = []
+    for port in ports:
+        with Talk(port) as talk:
+            talk.ask("FLUSHALL")
+            talk.ask("FT.CREATE", "index", "SCHEMA", "title", "TEXT", "body", "TEXT")
+            talk.ask("HSET", "a", "title", "north")
+            talk.ask("HSET", "b", "body", "pear")
+            talk.ask("HSET", "c", "body", "pear north")
+            found.append(notation(talk.ask("FT.SEARCH", "index", "pear -@title:north", "NOCONTENT"), "~"))
+    assert found == ['["b" :1]', '["b" "c" :2]']
+
+
 @pytest.fixture
 def ask_both(ports, seed, is_json):
     """Fill both servers. The result sends a request to both, and compares the replies."""
@@ -27,9 +59,7 @@ def ask_both(ports, seed, is_json):
 
         def ask(*request, mark=""):
             expected = notation(real.ask(*request), mark)
-            # The real parser refuses a few valid queries with many brackets.
-            if not expected.startswith("-Syntax error"):
-                assert notation(ours.ask(*request), mark) == expected, f"{request}"
+            assert notation(ours.ask(*request), mark) == expected, f"{request}"
 
         ask("FLUSHALL")
         for request in [random_search.creation(is_json), *random_search.writes(Random(seed), 40, is_json)]:
@@ -40,7 +70,8 @@ def ask_both(ports, seed, is_json):
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("is_json", [False, True], ids=["hash", "json"])
 class TestRandomRequests:
-    def test_documents(self, ask_both, seed):
+    def test_documents(self, ask_both, seed, is_json):
+        ask_both(*random_search.last_write(is_json))
         random = Random(seed)
         for _ in range(100):
             ask_both(*random_search.search(random))
