@@ -220,8 +220,6 @@ def wires(stage: Stage, program: Program) -> str:
     # shows that the client has replaced a dropped connection.
     while _connection_count(stage, port) <= before + asked:
         check(requests < _MOST_DROPPED, "nothing was dropped, refused:", refused)
-        # Sent only once, although the fault may drop its own reply. A client library would send it again, and
-        # each time add another fault, until hardly any request gets through to heal the node.
         _send_fault(port, "WIRE DROP 0.3 KIND CLIENT")
         refused += sum(program.ask("set", KEY, VALUE) != "OK" for _ in range(_DROPPED))
         asked += 1 + _heal(port)

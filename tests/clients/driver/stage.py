@@ -66,7 +66,9 @@ class Node:
     @contextlib.contextmanager
     def begin(self, *words: str | float) -> Iterator[Any]:
         """Send a command without waiting for its reply. Yields the connection, and closes it afterwards."""
-        connection = self._client.connection_pool.make_connection()
+        # Not `make_connection`, which counts towards the limit of the pool for ever.
+        pool = self._client.connection_pool
+        connection = pool.connection_class(**pool.connection_kwargs)
         connection.connect()
         try:
             connection.send_command(*words)

@@ -52,11 +52,12 @@ class Work {
 
   /**
    * Processes entries until the producer has ended and none are left. After an error, begins with the entries
-   * that this consumer got but did not acknowledge.
+   * that this consumer got but did not acknowledge. Ends with those, too: ioredis silently repeats a read whose
+   * reply is late, and the entries of the first reply stay pending.
    */
   async consume(name) {
     const client = connect();
-    for (let after = "0"; ;) {
+    for (let after = "0", isDrained = false; ;) {
       const isLast = this.hasEnded;
       let entries;
       try {
@@ -74,8 +75,9 @@ class Work {
         continue;
       }
       if (!entries.length) {
-        if (after === ">" && isLast) break;
-        after = ">";
+        if (isDrained) break;
+        isDrained = after === ">" && isLast;
+        after = isDrained ? "0" : ">";
       }
     }
     client.disconnect();

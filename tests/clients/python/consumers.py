@@ -3,13 +3,16 @@
 Usage: consumers.py STREAM HOST:PORT...
 """
 
+import contextlib
 import sys
 import threading
 import time
 from collections import Counter
+from functools import partial
 
 import redis
 from redis.cluster import ClusterNode, RedisCluster
+from redis.exceptions import RedisClusterException
 
 GROUP = "workers"
 CONSUMERS = ("anna", "bert")
@@ -19,8 +22,12 @@ NODES = [ClusterNode(host, int(port)) for host, port in (word.split(":") for wor
 
 
 def connect() -> RedisCluster:
-    """A client of the cluster."""
-    return RedisCluster(startup_nodes=NODES, protocol=2, decode_responses=True, socket_timeout=0.5)
+    """A client of the cluster. On a busy machine, the first attempts may time out."""
+    create = partial(RedisCluster, startup_nodes=NODES, protocol=2, decode_responses=True, socket_timeout=0.5)
+    for _ in range(10):
+        with contextlib.suppress(RedisClusterException):
+            return create()
+    return create()
 
 
 class Work:
@@ -57,17 +64,18 @@ class Work:
             try:
                 client.xadd(STREAM, {"number": number})
                 self.added.append(number)
-            except redis.RedisError:
+            except (redis.RedisError, RedisClusterException):
                 self.refuse()
             time.sleep(0.002)
 
     def consume(self, name: str) -> None:
         """Process and acknowledge entries until the producer has ended and no entries are left.
 
-        After an error, begin with the entries that this consumer got but did not acknowledge.
+        After an error, begin with the entries that this consumer got but did not acknowledge. End with those,
+        too: redis-py silently repeats a read whose reply is late, and the entries of that reply stay pending.
         """
         client = connect()
-        after = "0"
+        after, is_drained = "0", False
         while True:
             is_last = not self.producer.is_alive()
             try:
@@ -77,14 +85,15 @@ class Work:
                     self.processed.add(int(fields["number"]))
                     self.acknowledged[entry_id] += client.xack(STREAM, GROUP, entry_id)
                     self.streak += 1
-            except redis.RedisError:
+            except (redis.RedisError, RedisClusterException):
                 self.refuse()
                 after = "0"
                 continue
             if not entries:
-                if after == ">" and is_last:
+                if is_drained:
                     return
-                after = ">"
+                is_drained = after == ">" and is_last
+                after = "0" if is_drained else ">"
 
     def stop(self) -> str:
         """End the producer and wait until all entries are processed.

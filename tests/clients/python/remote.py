@@ -3,6 +3,7 @@
 Usage: remote.py redis|valkey HOST:PORT...
 """
 
+import contextlib
 import importlib
 import itertools
 import sys
@@ -19,6 +20,8 @@ Client, ClusterClient, Error = (
         "valkey": ("Valkey", "ValkeyCluster", "ValkeyError"),
     }[sys.argv[1]]
 )
+ClusterError = getattr(library.exceptions, f"{ClusterClient.__name__}Exception")
+"""Raised if no node answers in time. It is no subclass of `Error`."""
 
 
 class Writer(threading.Thread):
@@ -43,7 +46,7 @@ class Writer(threading.Thread):
                 self.client.set(f"{self.prefix}:{number}", number)
                 self.acknowledged.append(number)
                 self.streak += 1
-            except Error:
+            except (Error, ClusterError):
                 self.refused += 1
                 self.streak = 0
             time.sleep(0.002)
@@ -60,6 +63,14 @@ class Writer(threading.Thread):
         return f"{len(self.acknowledged)} {self.refused} {lost}"
 
 
+def connect(**options: Any) -> Any:
+    """A client of the cluster. On a busy machine, the first attempts may time out."""
+    for _ in range(10):
+        with contextlib.suppress(ClusterError):
+            return ClusterClient(**options)
+    return ClusterClient(**options)
+
+
 def main() -> None:
     """Read one instruction per line from stdin, run it, and print its answer."""
     options: dict[str, Any] = {"decode_responses": True, "socket_timeout": TIMEOUT_S}
@@ -68,7 +79,7 @@ def main() -> None:
         importlib.import_module(f"{library.__name__}.cluster").ClusterNode(host, int(port))
         for host, port in addresses
     ]
-    client = ClusterClient(startup_nodes=nodes, **options)
+    client = connect(startup_nodes=nodes, **options)
     writer = Writer(client)
 
     def call(address: str, *words: str) -> object:

@@ -4,6 +4,7 @@ Usage: remote_asyncio.py asyncio|uvloop HOST:PORT...
 """
 
 import asyncio
+import contextlib
 import importlib
 import itertools
 import sys
@@ -12,6 +13,7 @@ from typing import Any, cast
 import redis
 from redis.asyncio import Redis, RedisCluster
 from redis.asyncio.cluster import ClusterNode
+from redis.exceptions import RedisClusterException
 
 OPTIONS: dict[str, Any] = {"decode_responses": True, "socket_timeout": 0.5}
 
@@ -38,7 +40,7 @@ class Writer:
                 await self.client.set(f"{self.prefix}:{number}", number)
                 self.acknowledged.append(number)
                 self.streak += 1
-            except redis.RedisError:
+            except (redis.RedisError, RedisClusterException):
                 self.refused += 1
                 self.streak = 0
             await asyncio.sleep(0.002)
@@ -87,7 +89,12 @@ class Remote:
 async def main() -> None:
     """Read one instruction per line from stdin, run it, and print its answer."""
     nodes = [ClusterNode(host, int(port)) for host, port in (word.split(":") for word in sys.argv[2:])]
-    async with RedisCluster(startup_nodes=nodes, **OPTIONS) as client:
+    client = RedisCluster(startup_nodes=nodes, **OPTIONS)
+    for _ in range(10):  # On a busy machine, the first attempts may time out.
+        with contextlib.suppress(RedisClusterException):
+            await client.initialize()
+            break
+    async with client:
         remote = Remote(client)
         print("redis-py", redis.__version__, f"on {sys.argv[1]}", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):

@@ -80,15 +80,18 @@ func (w *work) produce() {
 // that this consumer got but did not acknowledge.
 func (w *work) consume(name string) {
 	defer w.consuming.Done()
-	for after := "0"; ; {
+	for after, isDrained := "0", false; ; {
 		isLast := w.hasEnded.Load()
 		count, err := w.process(name, after)
 		switch {
 		case err != nil:
 			w.refuse()
 			after = "0"
-		case count == 0 && after == ">" && isLast:
+		case count == 0 && isDrained:
 			return
+		case count == 0 && after == ">" && isLast:
+			// go-redis may have repeated a read silently, whose first reply left entries pending.
+			after, isDrained = "0", true
 		case count == 0:
 			after = ">"
 		}
