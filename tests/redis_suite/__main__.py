@@ -36,7 +36,8 @@ def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) ->
     time, so if at most three files fail and none hangs, they are played once more, one after the other.
     """
     put_tools_on_path()
-    suite = Suite(source, f"--redis-version {redis_version}")
+    # Some tests end a command line with an option that lacks its value, and would get ours as the value.
+    suite = Suite(source, "" if redis_version == "7.2" else f"--redis-version {redis_version}")
 
     def stop(*_: object) -> None:
         suite.kill()
