@@ -48,9 +48,14 @@ class Talk(contextlib.AbstractContextManager):
         self.ask("HELLO", protocol)
 
     def ask(self, *words):
-        request = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self._connection.send(encode_request(*request))
-        return self._connection.reply()
+        return self.ask_all([words])[0]
+
+    def ask_all(self, requests):
+        """The replies to a pipeline, which must fit into the buffers of the sockets."""
+        for words in requests:
+            request = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+            self._connection.send(encode_request(*request))
+        return [self._connection.reply() for _ in requests]
 
     def __exit__(self, *_):
         self._connection.close()

@@ -14,6 +14,7 @@ from tests.modules.recorded import Talk, notation, real_modules
 SAMPLE = Path(__file__).with_name("search_samples.jsonl")
 """Each line has the name of a set, a request, and the reply."""
 _EVERY = 149
+_BATCH = 100
 
 SETS = {
     f"dialect {dialect}": (search_combinations.writes, partial(search_combinations.searches, dialect))
@@ -32,9 +33,9 @@ SETS = {
 def replies(port, name, requests):
     """Fill a server for a set, and return its reply to each of the requests in one line."""
     with Talk(port) as talk:
-        for request in [["FLUSHALL"], *SETS[name][0]()]:
-            talk.ask(*request)
-        return [_line(request, talk.ask(*request)) for request in requests]
+        talk.ask_all([["FLUSHALL"], *SETS[name][0]()])
+        batches = [requests[at : at + _BATCH] for at in range(0, len(requests), _BATCH)]
+        return [line for batch in batches for line in map(_line, batch, talk.ask_all(batch))]
 
 
 def _line(request, reply):

@@ -54,6 +54,13 @@ def test_results_are_those_of_one_server(cluster, is_json):
                     for request in random_search.search(random), random_search.aggregation(random):
                         assert notation(talk.ask(*request)) == notation(alone.ask(*request)), f"{request}"
                 assert talk.ask("FT.TAGVALS", "index", "tag") == alone.ask("FT.TAGVALS", "index", "tag")
+                for steps in ["SORTBY 2 @rank DESC LIMIT 2 3", "LIMIT 0 0", "FILTER @rank>50 LIMIT 1 2"]:
+                    request = f"FT.AGGREGATE index * LOAD 2 title rank {steps}".split()
+                    found, expected = (each.ask(*request).items for each in (talk, alone))
+                    if "FILTER" in steps:  # Which rows come first depends on the shards.
+                        assert len(found[7].items) == 2
+                    else:
+                        assert list(map(notation, found)) == list(map(notation, expected))
     assert "+num_docs :30 " in ask(cluster.primaries[2], "FT.INFO", "index")
 
 
