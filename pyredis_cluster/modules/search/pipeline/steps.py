@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import sys
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cmp_to_key
@@ -29,6 +28,8 @@ if TYPE_CHECKING:
 
 DEFAULT_LIMIT: Final = 10
 MAX_GROUPS: Final = 1_000_000
+_MAX_PLACE: Final = 2**31 - 1
+"""The most that `islice` accepts on every platform. No query has that many rows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +66,7 @@ class Arrange:
     @property
     def end(self) -> int:
         """The place after the last row that is kept."""
-        return min(self.offset + (DEFAULT_LIMIT if self.limit is None else self.limit), sys.maxsize)
+        return min(self.offset + (DEFAULT_LIMIT if self.limit is None else self.limit), _MAX_PLACE)
 
 
 Step = Apply | Filter | Group | Arrange
