@@ -21,6 +21,7 @@ _END = b"end of the batch"
 _TIMEOUT_S = 120
 _BATCH = 1000
 _PADDING = "x" * 200
+_OPEN_CURSOR = "FT.AGGREGATE index * LOAD 1 tag WITHCURSOR COUNT 1"
 
 _FIRST_OF_MODULES = (
     'JSON.SET @json $ {"object":{},"array":[],"text":"","flag":true,"number":1}',
@@ -35,7 +36,8 @@ _FIRST_OF_MODULES = (
     "CMS.INITBYDIM @sums # 4",
     "TOPK.RESERVE @top # # 4 0.9",
     "TDIGEST.CREATE @digest",
-    "FT.CREATE index PREFIX 1 doc: SCHEMA text TEXT tag TAG number NUMERIC SORTABLE",
+    "FT.CREATE index PREFIX 1 doc: SCHEMA text TEXT tag TAG number NUMERIC SORTABLE"
+    " vector VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2",
 )
 """Here `#` is the size."""
 _FOR_EACH_ELEMENT = (
@@ -77,7 +79,7 @@ _FOR_EACH_TENTH = (
     "SCRIPT LOAD return(#)",
     "VADD @vectors VALUES 2 # 1000 m#",
     "TS.ADD series:# 1 1 LABELS name s# kind any",
-    "HSET doc:# text common,w# tag t# number #",
+    "HSET doc:# text common,w# tag t# number # vector aaaa",
     "FT.DICTADD words w#",
     "TOPK.ADD @top m#",
 )
@@ -207,8 +209,17 @@ class Population(ExitStack):
         """The CPU time of the server for one of `repeats` runs of `case`. Raises RefusedError."""
         return self._run(case, repeats) / repeats
 
+    def _renew_cursor(self) -> None:
+        closing = f"FT.CURSOR DEL index {self._values.get('cursor', 0)}"
+        reply = self._link.run([closing.split(), _OPEN_CURSOR.split()])[-1]
+        if isinstance(reply, hiredis.ReplyError):
+            raise RefusedError(str(reply))
+        self._values["cursor"] = reply[1]
+
     def _run(self, case: Case, repeats: int) -> float:
         requests: list[list[str]] = []
+        if "$cursor" in case.line:
+            self._renew_cursor()
         for number in itertools.islice(self._counter, repeats):
             requests += case.requests({**self._values, "i": number, "id": f"{number}-1"})
         pid = self._contender.server.pid

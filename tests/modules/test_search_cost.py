@@ -1,9 +1,16 @@
-"""A page of a result reads the documents of that page, and is the same as that part of the whole result."""
+"""A page of a result reads only its own documents, and a look-up of words reads only those near them."""
+
+from itertools import product
 
 import pytest
+from sortedcontainers import SortedSet
 
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.index.tables import Numbers
+from pyredis_cluster.modules.search.query import matching
+from pyredis_cluster.modules.search.suggestions import Suggestions
+from pyredis_cluster.modules.search.text.similarity import similar_words
+from tests.support.cost import lines_run, peak_bytes
 from tests.support.inprocess import Harness
 
 COUNT = 500
@@ -17,6 +24,8 @@ def harness():
     )
     for number in range(COUNT):
         harness.run(f"HSET {number} t w{number} n {number * 7 % 100} v aa{chr(65 + number % 26)}a")
+        harness.run(f"FT.SUGADD suggestions w{number} 1")
+        harness.run(f"FT.DICTADD words w{number}")
     harness.run("FT.INFO i")  # This indexes the last one.
     return harness
 
@@ -68,3 +77,68 @@ def test_a_wide_range_is_not_listed_for_a_few_documents(harness, monkeypatch):
     monkeypatch.delattr(Numbers, "between")
     assert len(harness.run("FT.AGGREGATE i @n:[1,inf] LIMIT 0 10")) == 11
     assert harness.run("FT.SEARCH i @n:[1,inf] INKEYS 3 0 1 none NOCONTENT") == [1, b"1"]
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        "FT.SPELLCHECK i other",
+        "FT.SPELLCHECK i other TERMS INCLUDE words",
+        "FT.SEARCH i %other%",
+        "FT.SUGGET suggestions other FUZZY",
+        "MEMORY USAGE suggestions",
+    ],
+)
+def test_not_every_word_is_visited(harness, request_):
+    assert not isinstance(harness.run(request_), Exception)
+    assert lines_run(lambda: harness.run(request_)) < 4 * COUNT
+
+
+@pytest.mark.parametrize(
+    "request_", ["FT.DICTADD many new", "FT.DICTDEL many new", "FT.SPELLCHECK i w1 TERMS EXCLUDE many"]
+)
+def test_a_dictionary_is_not_copied(harness, request_):
+    harness.run("FT.DICTADD many " + " ".join(map(str, range(5000))))
+    harness.run(request_)
+    assert peak_bytes(lambda: harness.run(request_)) < 40_000
+
+
+def test_a_wildcard_tries_only_the_words_with_its_beginning(harness, monkeypatch):
+    tried = []
+    monkeypatch.setattr(matching, "compile_glob", lambda pattern: tried.append)
+    harness.run("FT.SEARCH", "i", "w'w49?'", "DIALECT", "2")
+    assert tried == [b"w49", *[b"w49%d" % digit for digit in range(10)]]
+
+
+def test_the_size_of_suggestions_follows_their_changes():
+    changed, fresh = Suggestions(), Suggestions()
+    for text, payload in (b"a", b"x" * 100), (b"b", b""), (b"a", b"y"):
+        changed.put(text, 1, payload)
+    assert changed.delete(b"b")
+    assert not changed.delete(b"b")
+    fresh.put(b"a", 1, b"y")
+    assert changed.copy().memory_bytes() == fresh.memory_bytes() > Suggestions().memory_bytes()
+
+
+def distances(wanted, word):
+    """The Levenshtein distance of `wanted` from each prefix of `word`, from the whole table."""
+    text = word.decode("utf-8", "replace")
+    row = list(range(len(text) + 1))
+    for letter in wanted.decode("utf-8", "replace"):
+        above, row = row, [row[0] + 1]
+        for at, other in enumerate(text):
+            row.append(min(above[at] + (letter != other), above[at + 1] + 1, row[at] + 1))
+    return row
+
+
+@pytest.mark.parametrize("wanted", [b"", b"a", b"aa\xc3\xa4", b"\xffa\xc3", b"a\xc3\xa4aaaa"])
+def test_skipping_loses_no_similar_word(wanted):
+    letters = b"", b"a", b"\xc3", b"\xa4", b"\xff", "\U0010ffff".encode()
+    words, suggestions = SortedSet(map(b"".join, product(letters, repeat=4))), Suggestions()
+    table = {word: distances(wanted, word) for word in words}
+    for most in range(1, 5):
+        assert list(similar_words(wanted, words, most)) == [each for each in words if table[each][-1] <= most]
+    for word in words:
+        suggestions.put(word, 1, b"")
+    found = suggestions.best(wanted, len(words), is_fuzzy=True)
+    assert {each.text for each in found} == {each for each in words if min(table[each]) <= 1}

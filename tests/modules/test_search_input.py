@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from pyredis_cluster.modules.search import Search
-from pyredis_cluster.modules.search.text.words import distances_of_prefixes
+from pyredis_cluster.modules.search.text.similarity import distances_of_prefixes
 from pyredis_cluster.protocol.words import split_words
 from tests.modules.recorded import TRANSCRIPTS, sections_of
 from tests.support.inprocess import Harness
@@ -118,7 +118,8 @@ def test_edit_distances_are_those_of_the_definition():
     for _ in range(3000):
         wanted, text = ("".join(random.choices("ab", k=random.randrange(9))) for _ in range(2))
         most = random.randint(1, 4)
-        for length, found in enumerate(distances_of_prefixes(wanted, text, most)):
+        distances = distances_of_prefixes(wanted, text, most)
+        for length, found in enumerate(distances + [most + 1] * (len(text) + 1 - len(distances))):
             assert min(found, most + 1) == min(distance(wanted, text[:length]), most + 1)
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from sortedcontainers import SortedSet
+
 from pyredis_cluster.execution.modules import Auxiliary
 from pyredis_cluster.modules.search.cursors import Cursors
 from pyredis_cluster.modules.search.index.index import Index
@@ -27,7 +29,7 @@ class Catalog:
         self._db = module.keyspace.databases[0]
         self.settings = Settings(module.config)
         self.indexes: dict[bytes, Index] = {}
-        self.dictionaries: dict[bytes, set[bytes]] = {}
+        self.dictionaries: dict[bytes, SortedSet] = {}
         self.cursors = Cursors()
         self.is_newcomer = True
         """Whether this node has yet to learn which indexes its cluster has."""
@@ -112,7 +114,7 @@ class Catalog:
     def restoring_requests(self) -> list[list[bytes]]:
         """The requests that make all indexes and dictionaries."""
         indexes = [request for index in self.indexes.values() for request in index.definition.requests()]
-        return indexes + [[b"FT.DICTADD", name, *sorted(words)] for name, words in self.dictionaries.items()]
+        return indexes + [[b"FT.DICTADD", name, *words] for name, words in self.dictionaries.items()]
 
     def auxiliary_data(self) -> Iterator[Auxiliary]:
         """The definitions and dictionaries for RDB data. Without any, a server without Search can read it."""
@@ -127,7 +129,9 @@ class Catalog:
     def load_auxiliary(self, name: str, fields: Fields) -> None:
         """Take over what `auxiliary_data` returned; keys are indexed as they come. Raises ValueError."""
         if name == self._module.auxiliary_names[1]:
-            self.dictionaries |= stored.read_dictionaries(fields)
+            self.dictionaries |= {
+                name: SortedSet(words) for name, words in stored.read_dictionaries(fields).items()
+            }
             self._module.listen(on=bool(self.indexes or self.dictionaries))
             return
         for read in stored.read_indexes(fields):

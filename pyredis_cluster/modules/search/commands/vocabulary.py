@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import heapq
 from collections import Counter
-from collections.abc import Iterable
 from typing import Any, Final
+
+from sortedcontainers import SortedSet
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import WRITE
@@ -20,7 +22,8 @@ from pyredis_cluster.modules.search.query import nodes
 from pyredis_cluster.modules.search.query.matching import Matching
 from pyredis_cluster.modules.search.requests.options import Query
 from pyredis_cluster.modules.search.requests.replies import named, status
-from pyredis_cluster.modules.search.text.words import edit_distance, lower
+from pyredis_cluster.modules.search.text.similarity import similar_words
+from pyredis_cluster.modules.search.text.words import lower
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply, SetReply
 
@@ -74,12 +77,13 @@ def change_dictionary(call: Call, argv: list[bytes]) -> int:
     The number of terms that were added or removed.
     """
     dictionaries = catalog_of(call).dictionaries
-    before = dictionaries.pop(argv[1], set())
-    after = before.union(argv[2:]) if argv[0] == b"FT.DICTADD" else before.difference(argv[2:])
-    if after:
-        dictionaries[argv[1]] = after
+    words = dictionaries.pop(argv[1], SortedSet())
+    before = len(words)
+    (words.update if argv[0] == b"FT.DICTADD" else words.difference_update)(argv[2:])
+    if words:
+        dictionaries[argv[1]] = words
     changed(call, *argv)
-    return abs(len(after) - len(before))
+    return abs(len(words) - before)
 
 
 @on_shards(
@@ -97,7 +101,7 @@ def dump_dictionary(call: Call, argv: list[bytes]) -> list[bytes]:
     catalog = catalog_of(call)
     if argv[1] not in catalog.dictionaries and not catalog.settings.is_redis_8:
         raise CommandError("could not open dict key")
-    return sorted(catalog.dictionaries.get(argv[1], ()))
+    return list(catalog.dictionaries.get(argv[1], ()))
 
 
 def _merge_spelling(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
@@ -130,7 +134,7 @@ def check_spelling(call: Call, argv: list[bytes]) -> tuple[int, dict[bytes, dict
     """
     index, rest = index_of(call, argv[1], b"Unknown Index name"), Arguments(argv[3:])
     query, distance = Query(argv[2], index.settings[b"DEFAULT_DIALECT"], {b"VERBATIM"}), 1
-    terms: dict[bytes, set[bytes]] = {b"INCLUDE": set(), b"EXCLUDE": set()}
+    terms: dict[bytes, dict[bytes, SortedSet]] = {b"INCLUDE": {}, b"EXCLUDE": {}}
     while rest:
         if rest.accept(b"DISTANCE"):
             if not (distance := int(rest.keyword(_DISTANCES) or 0)):
@@ -138,7 +142,8 @@ def check_spelling(call: Call, argv: list[bytes]) -> tuple[int, dict[bytes, dict
         elif rest.accept(b"TERMS"):
             if not (use := rest.keyword(terms)):
                 raise CommandError("bad format, exlude/include operation was not given")
-            terms[use] |= _dictionary(call, rest.take(b"TERMS"))
+            name = rest.take(b"TERMS")
+            terms[use][name] = _dictionary(call, name)
         else:
             query.take_option(rest)
     misspelled = {}
@@ -146,25 +151,19 @@ def check_spelling(call: Call, argv: list[bytes]) -> tuple[int, dict[bytes, dict
         if (
             isinstance(node, nodes.Term)
             and node.text not in index.terms.documents
-            and node.text not in terms[b"EXCLUDE"]
+            and not any(node.text in words for words in terms[b"EXCLUDE"].values())
         ):
-            similar = _similar(node.text, index.terms.documents, distance)
+            similar = similar_words(node.text, index.terms.documents, distance)
             found = {word: Matching(index).match(nodes.Term(word, scope=node.scope)) for word in similar}
-            included = dict.fromkeys(_similar(node.text, sorted(terms[b"INCLUDE"]), distance), 0)
+            others = [similar_words(node.text, words, distance) for words in terms[b"INCLUDE"].values()]
+            included = dict.fromkeys(heapq.merge(*others), 0)
             misspelled[node.text] = included | {
                 word: each.size for word, each in found.items() if each.documents()
             }
     return len(index.documents), misspelled
 
 
-def _dictionary(call: Call, name: bytes) -> set[bytes]:
+def _dictionary(call: Call, name: bytes) -> SortedSet:
     if name not in catalog_of(call).dictionaries:
         raise CommandError(b"Dict does not exist: " + name)
     return catalog_of(call).dictionaries[name]
-
-
-def _similar(word: bytes, words: Iterable[bytes], distance: int) -> list[bytes]:
-    wanted = word.decode("utf-8", "replace")
-    return [
-        each for each in words if edit_distance(wanted, each.decode("utf-8", "replace"), distance) <= distance
-    ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterator
 from itertools import islice
 from typing import Any, Final
 
@@ -27,7 +27,8 @@ from pyredis_cluster.modules.search.query.matches import (
 )
 from pyredis_cluster.modules.search.query.nodes import Node
 from pyredis_cluster.modules.search.schema.definition import Field, Kind
-from pyredis_cluster.modules.search.text.words import edit_distance, lower, unescaped
+from pyredis_cluster.modules.search.text.similarity import similar_words
+from pyredis_cluster.modules.search.text.words import lower, unescaped
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
 
@@ -136,16 +137,15 @@ class Matching:
         return TagMatch(text, tags.documents.get(text, ()))
 
     def _fitting(self, pattern: nodes.Pattern, text: bytes, table: Terms[Any]) -> list[bytes]:
-        """The terms or tags that a pattern stands for. O(all of them), except for a prefix.
+        """The terms or tags that a pattern stands for. O(all of them) if it begins with a wildcard.
 
         As in the real module, these include stems: `*at` finds `cats`.
         """
         settings = self._index.settings
         if pattern.kind in ("PREFIX", "SUFFIX", "INFIX") and len(text) < settings[b"MINPREFIX"]:
             return []
-        terms: Iterable[bytes] = table.beginning_with(text) if pattern.kind == "PREFIX" else table.documents
         most = settings[b"MAXPREFIXEXPANSIONS"]
-        found = list(islice(filter(_test_of(pattern, text), terms), most + 1))
+        found = list(islice(_expansions(pattern, text, table), most + 1))
         self.was_cut |= len(found) > most
         return found[:most]
 
@@ -175,16 +175,18 @@ def _union(parts: list[Match], *, counts_one: bool = False) -> Match:
     return UnionMatch(parts, counts_one=counts_one)
 
 
-def _test_of(pattern: nodes.Pattern, text: bytes) -> Callable[[bytes], bool]:
+def _expansions(pattern: nodes.Pattern, text: bytes, table: Terms[Any]) -> Iterator[bytes]:
     match pattern.kind:
+        case "PREFIX":
+            return table.beginning_with(text)
         case "SUFFIX":
-            return lambda term: term.endswith(text)
+            return (term for term in table.documents if term.endswith(text))
         case "WILDCARD":
-            return compile_glob(re.sub(rb"(?s)(\\.)|\[", lambda found: found[1] or rb"\[", text))
+            fits = compile_glob(re.sub(rb"(?s)(\\.)|\[", lambda found: found[1] or rb"\[", text))
+            return filter(fits, table.beginning_with(re.split(rb"[*?\\]", text, maxsplit=1)[0]))
         case "FUZZY":
-            wanted, most = text.decode("utf-8", "replace"), pattern.distance
-            return lambda term: edit_distance(wanted, term.decode("utf-8", "replace"), most) <= most
-    return lambda term: text in term
+            return similar_words(text, table.documents, pattern.distance)
+    return (term for term in table.documents if text in term)
 
 
 def _range(node: nodes.Range, numbers: Numbers) -> Match:

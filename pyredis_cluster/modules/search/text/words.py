@@ -64,29 +64,3 @@ def sound_of(word: bytes) -> bytes:
         return b""
     code: str = import_module("metaphone").doublemetaphone(word.decode("utf-8", "ignore"))[0]
     return SOUND + code[:4].encode() if code else b""
-
-
-def edit_distance(first: str, second: str, most: int) -> int:
-    """The Levenshtein distance, or any number above `most` if it is larger than that."""
-    if abs(len(first) - len(second)) > most:
-        return most + 1
-    return min(distances_of_prefixes(first, second, most)[-1], most + 1)
-
-
-def distances_of_prefixes(wanted: str, text: str, most: int) -> list[int]:
-    """The distance of `wanted` from each prefix of `text`. Those above `most` are not exact.
-
-    O(length * `most`): only prefixes of about the right length can be near enough.
-    """
-    row = list(range(len(text) + 1))
-    for length, letter in enumerate(wanted, 1):
-        first, last = max(length - most - 1, 0), min(length + most, len(text))
-        if first > last:
-            return [most + 1] * len(row)
-        diagonal, row[first] = row[first], length
-        for at in range(first, last):
-            nearest = min(diagonal + (letter != text[at]), row[at + 1] + 1, row[at] + 1)
-            diagonal, row[at + 1] = row[at + 1], nearest
-        if min(row[first : last + 1]) > most:
-            return [most + 1] * len(row)
-    return row
