@@ -242,7 +242,7 @@ def call_nested(session: Session, entry: Entry, argv: list[bytes]) -> Reply:
     try:
         reply = handler(session.call, argv)
     except CommandError as error:
-        reply = error
+        reply = error.drop_frames()
     elapsed_ns = clock_ns() - started_ns
     session.commands += 1
     entry.calls += 1
@@ -273,7 +273,7 @@ def _run(session: Session, entry: Entry, argv: list[bytes]) -> tuple[Reply, int]
     try:
         reply = entry.handler(session.call, argv)
     except CommandError as raised:
-        reply = raised
+        reply = raised.drop_frames()
     finally:
         if is_local:
             server.local_expiry.end(db)

@@ -117,7 +117,7 @@ class Session(Client):
             try:
                 reply = handler(self.call, argv)
             except CommandError as error:
-                reply = error
+                reply = error.drop_frames()
             output_bytes += self._add_direct_reply(entry, reply)
             if keyspace.unsettled:
                 server.settle_request(self.call.db, argv)

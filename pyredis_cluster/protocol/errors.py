@@ -30,6 +30,17 @@ class CommandError(Exception):
         """The error code: the first word of the message."""
         return self.message.split(b" ", 1)[0]
 
+    def drop_frames(self) -> CommandError:
+        """Forget where this error and those before it were raised, and return it. Call it where one ends.
+
+        Most errors are constants, and each `raise` adds to their traceback. That would keep all variables of
+        its frames for ever: the request, and the objects of a test in whose thread the command ran.
+        """
+        if isinstance(self.__context__, CommandError):
+            self.__context__.drop_frames()
+        self.__traceback__ = self.__context__ = self.__cause__ = None
+        return self
+
     def __str__(self) -> str:
         return self.message.decode("utf-8", "replace")
 

@@ -262,7 +262,7 @@ class LuaApi:
                 if may_run is None:
                     error = _BAD_COMMAND
             except CommandError as refusal:
-                error = CommandError(refusal.message)
+                error = CommandError(refusal.drop_frames().message)
             except NotAnArgument:
                 error = BAD_ARGUMENTS
         del values

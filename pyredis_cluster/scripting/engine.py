@@ -296,7 +296,7 @@ class Engine:
                 return
             reply = self._end(result)
         except CommandError as error:
-            reply = error
+            reply = error.drop_frames()
         except Exception as failure:
             self._stop_being_busy()
             server.host.handler_failed(left.later.session, failure)

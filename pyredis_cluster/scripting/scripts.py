@@ -77,5 +77,6 @@ class Scripts:
             return ScriptFlag.COMPATIBLE
         try:
             return split_shebang(source, has_engines=self._has_engines)[0]
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             return None

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial, reduce
 from itertools import islice
@@ -147,8 +146,10 @@ def argrep(call: Call, argv: list[bytes]) -> Reply:
 def _numbers(elements: Iterable[bytes]) -> Iterator[tuple[LongDouble, bytes]]:
     """The elements that are numbers, each after its value."""
     for element in elements:
-        with suppress(CommandError):
+        try:
             yield long_double(element), element
+        except CommandError as error:
+            error.drop_frames()
 
 
 def _sum(elements: Iterable[bytes]) -> Reply:

@@ -51,7 +51,8 @@ def _key_flags(argv: list[bytes]) -> KeyFlag:
     """The key flags of a BITFIELD request: read-only unless it has SET, INCRBY or an invalid subcommand."""
     try:
         is_reading = all(name in (b"get", b"overflow") for name, _ in _split(argv))
-    except CommandError:
+    except CommandError as error:
+        error.drop_frames()
         is_reading = False
     return RO | ACCESS if is_reading else RW | ACCESS | UPDATE
 

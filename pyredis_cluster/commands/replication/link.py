@@ -135,7 +135,8 @@ def _acknowledge(call: Call, words: list[bytes]) -> None:
         offset = integer(words[0])
         if len(words) > 2 and words[1].lower() == b"fack":
             aof_offset = integer(words[2])
-    except CommandError:
+    except CommandError as error:
+        error.drop_frames()
         return
     if call.server.replicas is not None:
         call.server.replicas.acknowledged(call.session, offset, aof_offset)

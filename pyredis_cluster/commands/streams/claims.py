@@ -187,7 +187,8 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
     for text in argv[5:]:
         try:
             ids.append((parse_id(text), text))
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             break
     options = _claim_options(call, argv, 5 + len(ids))
     is_last_id_new = options.last_id > group.last_id

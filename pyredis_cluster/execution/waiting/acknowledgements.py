@@ -113,6 +113,6 @@ class Waits:
         try:
             reply = then()
         except CommandError as error:
-            reply = error
+            reply = error.drop_frames()
         if session.blocked is blocked:
             session.unblock(reply)

@@ -45,7 +45,7 @@ def coordinate(call: Call, argv: list[bytes], rounds: Rounds[Reply]) -> Reply:
             except StopIteration as end:
                 later.finish(end.value)
             except CommandError as error:
-                later.finish(error)
+                later.finish(error.drop_frames())
         except Exception as failure:
             host.handler_failed(later.session, failure)
 

@@ -248,7 +248,8 @@ class Console:
         breakpoints = self._breakpoints
         try:
             line = integer(word)
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             self.note(b"Invalid argument:'%b'" % word)
             return
         if line == 0:

@@ -89,7 +89,7 @@ class Debugging(Receiver):
         try:
             return self._evaluate(self._call, Scripts(self._engine), self._engine)
         except CommandError as error:
-            return error
+            return error.drop_frames()
 
     def _advance(self, go: Callable[[], Any]) -> None:
         self._state.keyspace.now_ms = self._now_ms

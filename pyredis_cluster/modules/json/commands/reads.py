@@ -120,7 +120,8 @@ def json_mget(call: Call, argv: list[bytes]) -> Reply:
             replies.append(compact(_selected(document, path, budget=budget)))
         except TooMuchWorkError:
             raise
-        except CommandError:
+        except CommandError as error:
+            error.drop_frames()
             replies.append(None)
     return replies
 
@@ -148,6 +149,7 @@ def json_type(call: Call, argv: list[bytes]) -> Reply:
         except CommandError as error:
             if not is_legacy(argv) or isinstance(error, TooMuchWorkError):
                 raise
+            error.drop_frames()
     return [reply] if call.resp == 3 else reply
 
 
@@ -198,7 +200,8 @@ def _first_of_legacy(call: Call, argv: list[bytes]) -> list[Node]:
         return [] if document is None else path_in(argv).select(document.root)[:1]
     except TooMuchWorkError:
         raise
-    except CommandError:
+    except CommandError as error:
+        error.drop_frames()
         return []
 
 

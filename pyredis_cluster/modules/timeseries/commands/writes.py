@@ -168,7 +168,7 @@ def ts_madd(call: Call, argv: list[bytes]) -> Reply:
         try:
             sample = sample_of(time, value, call.now_ms)
         except CommandError as refusal:
-            replies.append(refusal)
+            replies.append(refusal.drop_frames())
             continue
         series, dirty = call.db.write_any(key), call.keyspace.dirty
         replies.append(_add(call, series, *sample, None) if type(series) is Series else _NOT_A_SERIES)
