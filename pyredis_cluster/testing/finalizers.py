@@ -17,6 +17,7 @@ import gc
 import operator
 import sys
 from collections.abc import Callable, Iterator
+from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.server import real_time
@@ -33,13 +34,14 @@ _GROWTH: Final = 1.25
 
 
 class _Callback(_ThreadLocal):
-    """An entry of `gc.callbacks` that calls the `hook` of the present thread.
+    """An entry of `gc.callbacks` that calls what `next_hook` of the present thread returns.
 
-    Without a hook it runs no Python code, in which the exception of a signal's handler would get lost.
+    By itself it runs no Python code. There, the exception of a signal's handler would get lost, and another
+    thread could call `gc.collect`, which does nothing during a collection.
     """
 
-    hook: Callable[[str, dict[str, int]], object] = operator.is_
-    __call__ = property(operator.attrgetter("hook"))
+    next_hook: Callable[[], Callable[[str, dict[str, int]], object]] = repeat(operator.is_).__next__
+    __call__ = property(operator.methodcaller("next_hook"))
 
 
 class FinalizerGuard:
@@ -71,11 +73,11 @@ class FinalizerGuard:
 
     def enter(self) -> None:
         """Note that this thread runs the servers' code from now on."""
-        self._callback.hook = self._hold
+        self._callback.next_hook = repeat(self._hold).__next__
 
     def leave(self) -> None:
         """Undo `enter`."""
-        self._callback.hook = operator.is_
+        self._callback.next_hook = _Callback.next_hook
 
     def _hold(self, phase: str, info: dict[str, int]) -> None:
         if phase != "start" or self._release not in _CALLBACKS:
@@ -91,6 +93,9 @@ class FinalizerGuard:
         if is_due and not self._is_collecting:
             self._is_collecting = True
             self._call_soon(self._collect_elsewhere)
+        self._callback.next_hook = chain(
+            [operator.is_], repeat(self._hold)
+        ).__next__  # Skip the phase "stop".
         (self._held["stop"],) = _objects_up_to(oldest)  # Unpacking is no call.
 
     def _collect_elsewhere(self) -> None:

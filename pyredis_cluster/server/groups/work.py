@@ -49,7 +49,7 @@ def _reply_of(task: asyncio.Task[Reply]) -> Reply:
     try:
         result = task.result()
     except CommandError as error:
-        return error
+        return error.drop_frames()
     except StartError:
         return _NOT_STARTED
     except (RuntimeError, OSError) as error:

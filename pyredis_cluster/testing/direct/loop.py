@@ -112,7 +112,7 @@ class OpenLoop(asyncio.SelectorEventLoop):
         try:
             sys._getframe(max(sys.getrecursionlimit() - _STACK_FRAMES, 0))
         except ValueError:  # The stack is not that deep.
-            return signals.can_postpone()
+            return signals.can_postpone() and (current_loop() is None or signals.only_interrupts())
         return False
 
     def visit(self, work: Callable[..., _T], *arguments: object) -> _T | None:

@@ -29,6 +29,20 @@ def can_postpone() -> bool:
     return not any(map(callable, map(_signal.getsignal, _OTHERS)))
 
 
+def only_interrupts() -> bool:
+    """Whether no handler of SIGINT or SIGALRM can raise anything but KeyboardInterrupt.
+
+    asyncio takes any other exception of `socket.send` for a broken connection, and the client sends again.
+    """
+    handler = _signal.getsignal(_signal.SIGINT)
+    is_usual = handler is signal.default_int_handler or _module_of(handler) == "asyncio.runners"
+    return (is_usual or not callable(handler)) and not callable(_signal.getsignal(_signal.SIGALRM))
+
+
+def _module_of(handler: object) -> object:
+    return getattr(getattr(handler, "func", None), "__module__", None)
+
+
 def postponing(work: Callable[..., _T], *arguments: object) -> _T:
     """In the main thread, call `work`. The handlers of SIGINT and SIGALRM run, and raise, only after it."""
     result: _T = _postponing(_signal.SIGALRM, _postponing, _signal.SIGINT, work, *arguments)

@@ -99,6 +99,23 @@ def test_a_handler_may_use_a_client(redis_server, midway):
     assert seen == [[b"1", b"1"]]
 
 
+@needs_direct
+@pytest.mark.parametrize("name", ["SIGINT", "SIGALRM"])
+async def test_a_handler_cannot_raise_in_the_socket_of_an_event_loop(async_redis_server, midway, name):
+    """The loop would close the connection, and the client would send its transaction again."""
+    threads, number = [], getattr(signal, name)
+    before = signal.signal(number, lambda *_: None)
+    try:
+        async with async_redis_server.client() as client:
+            for _ in range(20):
+                midway.append(lambda: threads.append(threading.get_ident()))
+                await client.incr("key")
+    finally:
+        signal.signal(number, before)
+    assert len(threads) == 20
+    assert threading.get_ident() not in threads
+
+
 def test_threads_into_which_exceptions_may_be_thrown_run_no_server_code(redis_server, midway):
     with ThreadPoolExecutor(1) as pool:
         assert not pool.submit(is_direct, redis_server.client(), midway).result()
