@@ -8,18 +8,15 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server, try_faults, virtual_time
-from pyredis_cluster.testing import (
+from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.testing import plugin
+from pyredis_cluster.testing.handles import (
     awaitable,
-    awaitable_sentinels,
     blocking,
-    blocking_sentinels,
-    plugin,
-    remote_clock,
 )
-from pyredis_cluster.testing.clock import Clock
-from pyredis_cluster.testing.events import Event
-from pyredis_cluster.testing.faults import NodeFaults
-from pyredis_cluster.testing.remote import RemoteNode
+from pyredis_cluster.testing.handles.remote import RemoteNode
 
 _ABOUT = """\
 What tests in Python can call. [The recipes](../tasks/recipes.md) show it in use.
@@ -34,12 +31,12 @@ that fixtures give, such as `BlockingServer`, `BlockingCluster` and `AwaitableCl
 _HANDLES: dict[str, tuple[type, type]] = {
     "Server": (blocking.BlockingServer, awaitable.AwaitableServer),
     "Cluster": (blocking.BlockingCluster, awaitable.AwaitableCluster),
-    "SentinelGroup": (blocking_sentinels.BlockingSentinelGroup, awaitable_sentinels.AwaitableSentinelGroup),
+    "SentinelGroup": (blocking.BlockingSentinelGroup, awaitable.AwaitableSentinelGroup),
     "Node": (blocking.BlockingNode, awaitable.AwaitableNode),
     "ClusterNode": (blocking.BlockingClusterNode, awaitable.AwaitableClusterNode),
     "NodeFaults": (NodeFaults, NodeFaults),
     "SlotMigration": (blocking.BlockingSlotMigration, awaitable.AwaitableSlotMigration),
-    "Clock": (remote_clock.BlockingClock, remote_clock.AwaitableClock),
+    "Clock": (blocking.BlockingClock, awaitable.AwaitableClock),
 }
 """The sections of the page, each with the types that blocking and asynchronous fixtures give."""
 

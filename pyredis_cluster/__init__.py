@@ -7,11 +7,11 @@ from pyredis_cluster.moved import MovedModules
 from pyredis_cluster.version import __version__
 
 if TYPE_CHECKING:
-    from pyredis_cluster.testing.cluster import Cluster as Cluster
-    from pyredis_cluster.testing.cluster_check.block import ClusterCheck as ClusterCheck
-    from pyredis_cluster.testing.fault_runs.in_process import try_faults as try_faults
-    from pyredis_cluster.testing.sentinel_group import SentinelGroup as SentinelGroup
-    from pyredis_cluster.testing.server import Server as Server
+    from pyredis_cluster.testing.finding.check_block import ClusterCheck as ClusterCheck
+    from pyredis_cluster.testing.finding.fault_block import try_faults as try_faults
+    from pyredis_cluster.testing.servers.cluster import Cluster as Cluster
+    from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup as SentinelGroup
+    from pyredis_cluster.testing.servers.server import Server as Server
     from pyredis_cluster.testing.virtual_time import virtual_time as virtual_time
 
 __all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", "try_faults", "virtual_time"]
@@ -19,11 +19,11 @@ __all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", 
 sys.meta_path.append(MovedModules())
 
 _FOR_TESTS = {
-    "Cluster": "cluster",
-    "ClusterCheck": "cluster_check.block",
-    "SentinelGroup": "sentinel_group",
-    "Server": "server",
-    "try_faults": "fault_runs.in_process",
+    "Cluster": "servers.cluster",
+    "ClusterCheck": "finding.check_block",
+    "SentinelGroup": "servers.sentinel_group",
+    "Server": "servers.server",
+    "try_faults": "finding.fault_block",
     "virtual_time": "virtual_time",
 }
 

@@ -137,7 +137,7 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
     They end with the command, and the exit code is the command's.
     """
     from pyredis_cluster.cli.run.suite import run_suite
-    from pyredis_cluster.testing.environment import parse_templates
+    from pyredis_cluster.deployment.environment import parse_templates
 
     try:
         templates = parse_templates(variables)

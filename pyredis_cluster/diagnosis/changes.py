@@ -1,6 +1,6 @@
 """The events that two surveys reveal: all that polling can know of a cluster's story.
 
-The events have the texts that `testing/events.py` gives them in servers of this package.
+The events have the texts that `deployment/events/timeline.py` gives them in servers of this package.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The exceptions for a failed start, and for a node that is missing."""
+"""The exceptions for a failed start, and for operations that do not fit the nodes."""
 
 
 class StartError(Exception):
@@ -7,3 +7,7 @@ class StartError(Exception):
 
 class MissingError(LookupError):
     """No running node fits an operation. Catch this class: other LookupErrors, such as KeyError, are bugs."""
+
+
+class UnsupportedError(ValueError):
+    """These nodes cannot do an operation, or not with these arguments. Other ValueErrors are bugs."""

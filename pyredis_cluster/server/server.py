@@ -567,7 +567,7 @@ def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
     from pyredis_cluster.execution.faults.replies import Faults
     from pyredis_cluster.server.faults.network import WireFault
 
-    return Faults(state, partial(WireFault, network))
+    return Faults(state, partial(WireFault, network), network.drop)
 
 
 def _commands_of(config: Config) -> Mapping[bytes, Command]:

@@ -8,32 +8,36 @@ The types of the objects that fixtures and `with` blocks give can be imported fr
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from pyredis_cluster.testing.awaitable import AwaitableCluster as AwaitableCluster
-    from pyredis_cluster.testing.awaitable import AwaitableClusterNode as AwaitableClusterNode
-    from pyredis_cluster.testing.awaitable import AwaitableNode as AwaitableNode
-    from pyredis_cluster.testing.awaitable import AwaitableServer as AwaitableServer
-    from pyredis_cluster.testing.awaitable_sentinels import AwaitableSentinelGroup as AwaitableSentinelGroup
-    from pyredis_cluster.testing.blocking import BlockingCluster as BlockingCluster
-    from pyredis_cluster.testing.blocking import BlockingClusterNode as BlockingClusterNode
-    from pyredis_cluster.testing.blocking import BlockingNode as BlockingNode
-    from pyredis_cluster.testing.blocking import BlockingServer as BlockingServer
-    from pyredis_cluster.testing.blocking_sentinels import BlockingSentinelGroup as BlockingSentinelGroup
-    from pyredis_cluster.testing.cluster_node import ClusterNode as ClusterNode
-    from pyredis_cluster.testing.node import Node as Node
+    from pyredis_cluster.testing.handles.awaitable import AwaitableCluster as AwaitableCluster
+    from pyredis_cluster.testing.handles.awaitable import AwaitableClusterNode as AwaitableClusterNode
+    from pyredis_cluster.testing.handles.awaitable import AwaitableNode as AwaitableNode
+    from pyredis_cluster.testing.handles.awaitable import (
+        AwaitableSentinelGroup as AwaitableSentinelGroup,
+    )
+    from pyredis_cluster.testing.handles.awaitable import AwaitableServer as AwaitableServer
+    from pyredis_cluster.testing.handles.blocking import BlockingCluster as BlockingCluster
+    from pyredis_cluster.testing.handles.blocking import BlockingClusterNode as BlockingClusterNode
+    from pyredis_cluster.testing.handles.blocking import BlockingNode as BlockingNode
+    from pyredis_cluster.testing.handles.blocking import (
+        BlockingSentinelGroup as BlockingSentinelGroup,
+    )
+    from pyredis_cluster.testing.handles.blocking import BlockingServer as BlockingServer
+    from pyredis_cluster.testing.servers.cluster_node import ClusterNode as ClusterNode
+    from pyredis_cluster.testing.servers.node import Node as Node
 
 _MODULES = {
-    "AwaitableCluster": "awaitable",
-    "AwaitableClusterNode": "awaitable",
-    "AwaitableNode": "awaitable",
-    "AwaitableServer": "awaitable",
-    "AwaitableSentinelGroup": "awaitable_sentinels",
-    "BlockingCluster": "blocking",
-    "BlockingClusterNode": "blocking",
-    "BlockingNode": "blocking",
-    "BlockingServer": "blocking",
-    "BlockingSentinelGroup": "blocking_sentinels",
-    "ClusterNode": "cluster_node",
-    "Node": "node",
+    "AwaitableCluster": "handles.awaitable",
+    "AwaitableClusterNode": "handles.awaitable",
+    "AwaitableNode": "handles.awaitable",
+    "AwaitableServer": "handles.awaitable",
+    "AwaitableSentinelGroup": "handles.awaitable",
+    "BlockingCluster": "handles.blocking",
+    "BlockingClusterNode": "handles.blocking",
+    "BlockingNode": "handles.blocking",
+    "BlockingServer": "handles.blocking",
+    "BlockingSentinelGroup": "handles.blocking",
+    "ClusterNode": "servers.cluster_node",
+    "Node": "servers.node",
 }
 
 

@@ -182,7 +182,7 @@ class LoopThread:
         except RuntimeError:
             work.close()
             raise
-        if (event := self.reserved_until) is not None:
+        if (event := self.reserved_until) is not None and not event.is_set():
             work = _after(event, work)
         return asyncio.run_coroutine_threadsafe(work, loop)
 

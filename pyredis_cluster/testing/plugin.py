@@ -21,18 +21,24 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pyredis_cluster.testing.ini import FIXTURES, add_ini_options, assignments_of, options_of
+from pyredis_cluster.testing.fixtures.ini import FIXTURES, add_ini_options, assignments_of, options_of
 
 if TYPE_CHECKING:
     # At run time, the server modules are imported only when a test uses one of the fixtures, because most
     # pytest runs need no server.
-    from pyredis_cluster.testing.awaitable import AwaitableCluster, AwaitableServer
-    from pyredis_cluster.testing.awaitable_sentinels import AwaitableSentinelGroup
-    from pyredis_cluster.testing.blocking import BlockingCluster, BlockingServer
-    from pyredis_cluster.testing.blocking_sentinels import BlockingSentinelGroup
-    from pyredis_cluster.testing.pool import Pool
+    from pyredis_cluster.testing.fixtures.pool import Pool
+    from pyredis_cluster.testing.handles.awaitable import (
+        AwaitableCluster,
+        AwaitableSentinelGroup,
+        AwaitableServer,
+    )
+    from pyredis_cluster.testing.handles.blocking import (
+        BlockingCluster,
+        BlockingSentinelGroup,
+        BlockingServer,
+    )
 
-pytest_plugins = ["pyredis_cluster.testing.tool_options"]
+pytest_plugins = ["pyredis_cluster.testing.finding.options"]
 
 _MARKERS = {
     "redis_server": "the arguments of pyredis_cluster.Server for the server of this test",
@@ -63,9 +69,9 @@ def _start_application_servers(config: pytest.Config) -> None:
     if not wanted or config.pluginmanager.has_plugin(_APPLICATION):
         return
     import pyredis_cluster
+    from pyredis_cluster.deployment.environment import parse_templates
     from pyredis_cluster.server.errors import StartError
-    from pyredis_cluster.testing.application import ApplicationServers
-    from pyredis_cluster.testing.environment import parse_templates
+    from pyredis_cluster.testing.fixtures.application import ApplicationServers
 
     application = ApplicationServers()
     config.add_cleanup(application.close)
@@ -90,7 +96,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture(scope="session")
 def _redis_pool(pytestconfig: pytest.Config) -> Iterator[Pool]:
-    from pyredis_cluster.testing.pool import Pool
+    from pyredis_cluster.testing.fixtures.pool import Pool
 
     application = pytestconfig.pluginmanager.get_plugin(_APPLICATION)
     if application is not None:
@@ -104,8 +110,8 @@ def _redis_pool(pytestconfig: pytest.Config) -> Iterator[Pool]:
 @pytest.fixture
 def redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[BlockingServer]:
     """A server without data. `@pytest.mark.redis_server(…)` takes the options of `Server`."""
-    from pyredis_cluster.testing.blocking import BlockingServer
-    from pyredis_cluster.testing.server import Server
+    from pyredis_cluster.testing.handles.blocking import BlockingServer
+    from pyredis_cluster.testing.servers.server import Server
 
     with _lent(request, _redis_pool, Server, "redis_server") as server:
         yield BlockingServer(server.nodes[0], _redis_pool.thread)
@@ -114,8 +120,8 @@ def redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[
 @pytest.fixture
 def async_redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[AwaitableServer]:
     """A server for asynchronous tests. `@pytest.mark.redis_server(…)` takes the options of `Server`."""
-    from pyredis_cluster.testing.awaitable import AwaitableServer
-    from pyredis_cluster.testing.server import Server
+    from pyredis_cluster.testing.handles.awaitable import AwaitableServer
+    from pyredis_cluster.testing.servers.server import Server
 
     with _lent(request, _redis_pool, Server, "redis_server") as server:
         yield AwaitableServer(server.nodes[0], _redis_pool.thread)
@@ -124,8 +130,8 @@ def async_redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Ite
 @pytest.fixture
 def redis_cluster(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[BlockingCluster]:
     """A cluster without data. `@pytest.mark.redis_cluster(…)` takes the options of `Cluster`."""
-    from pyredis_cluster.testing.blocking import BlockingCluster
-    from pyredis_cluster.testing.cluster import Cluster
+    from pyredis_cluster.testing.handles.blocking import BlockingCluster
+    from pyredis_cluster.testing.servers.cluster import Cluster
 
     with _lent(request, _redis_pool, Cluster, "redis_cluster") as cluster:
         yield BlockingCluster(cluster, _redis_pool.thread)
@@ -134,8 +140,8 @@ def redis_cluster(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator
 @pytest.fixture
 def async_redis_cluster(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[AwaitableCluster]:
     """A cluster for asynchronous tests. `@pytest.mark.redis_cluster(…)` takes the options of `Cluster`."""
-    from pyredis_cluster.testing.awaitable import AwaitableCluster
-    from pyredis_cluster.testing.cluster import Cluster
+    from pyredis_cluster.testing.handles.awaitable import AwaitableCluster
+    from pyredis_cluster.testing.servers.cluster import Cluster
 
     with _lent(request, _redis_pool, Cluster, "redis_cluster") as cluster:
         yield AwaitableCluster(cluster, _redis_pool.thread)
@@ -144,8 +150,8 @@ def async_redis_cluster(request: pytest.FixtureRequest, _redis_pool: Pool) -> It
 @pytest.fixture
 def redis_sentinel(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[BlockingSentinelGroup]:
     """Servers with sentinels. `@pytest.mark.redis_sentinel(…)` takes the options of `SentinelGroup`."""
-    from pyredis_cluster.testing.blocking_sentinels import BlockingSentinelGroup
-    from pyredis_cluster.testing.sentinel_group import SentinelGroup
+    from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
+    from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
 
     with _lent(request, _redis_pool, SentinelGroup, "redis_sentinel") as group:
         yield BlockingSentinelGroup(group, _redis_pool.thread)
@@ -159,8 +165,8 @@ def async_redis_sentinel(
 
     `@pytest.mark.redis_sentinel(…)` takes the options of `SentinelGroup`.
     """
-    from pyredis_cluster.testing.awaitable_sentinels import AwaitableSentinelGroup
-    from pyredis_cluster.testing.sentinel_group import SentinelGroup
+    from pyredis_cluster.testing.handles.awaitable import AwaitableSentinelGroup
+    from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
 
     with _lent(request, _redis_pool, SentinelGroup, "redis_sentinel") as group:
         yield AwaitableSentinelGroup(group, _redis_pool.thread)
@@ -219,7 +225,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         lent, fixtures = vars(item).get(_LENT, []), getattr(item, "funcargs", {})
         if (application := item.config.pluginmanager.get_plugin(_APPLICATION)) is not None:
             lent = [*lent, *[(servers, application.pool.thread) for servers in application.servers]]
-        if lent or "pyredis_cluster.testing.hosted" in sys.modules:
-            from pyredis_cluster.testing.report import sections
+        if lent or "pyredis_cluster.testing.servers.hosted" in sys.modules:
+            from pyredis_cluster.testing.fixtures.report import sections
 
             report.sections.extend(sections(lent, fixtures.values()))

@@ -11,8 +11,8 @@ import hiredis
 import pytest
 
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.testing.node import Node
-from pyredis_cluster.testing.server import Server
+from pyredis_cluster.testing.servers.node import Node
+from pyredis_cluster.testing.servers.server import Server
 from tests.support.inloop import Peer, peer
 from tests.support.wire import ConnectionClosedError
 

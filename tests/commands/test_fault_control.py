@@ -12,7 +12,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
-from pyredis_cluster.testing.slot_migration import MigrationSteps
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from tests.support.inloop import peer
 from tests.support.up import up_with_faults
 from tests.support.wire import ConnectionClosedError, RawClient, encode, parse
@@ -245,10 +245,9 @@ class TestOtherNodesOfUp:
             assert b"with --dir are not reset" in ask(port, "FAULT", "RESET")
             assert ask(port, "DBSIZE") == b":1\r\n"
 
-    def test_processes_tell_their_story_and_refuse_the_rest(self, tmp_path: Path) -> None:
+    def test_processes_tell_their_story_and_refuse_to_move_time(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path, "--processes") as (process, ports):
-            for words in (["RESET"], ["WAIT"], ["MIGRATE", "KEY", "c"]):
-                assert ask(ports[0], "FAULT", *words).startswith(b"-ERR with --processes, a node cannot")
+            assert ask(ports[0], "FAULT", "CLOCK", "ADVANCE", 1).startswith(b"-ERR with --processes")
             ask(ports[4], "CLUSTER", "FAILOVER")
             process.wait_for(told := f"127.0.0.1:{ports[4]} is a primary")
             assert told.encode() in ask(ports[0], "FAULT", "EVENTS")
@@ -270,7 +269,7 @@ async def test_a_bug_of_ours_is_no_error_reply(monkeypatch: pytest.MonkeyPatch) 
     asyncio.get_running_loop().set_exception_handler(
         lambda loop, context: failures.append(context["exception"])
     )
-    monkeypatch.setattr(MigrationSteps, "open", lambda self: {}["bug"])
+    monkeypatch.setattr(MigrationSteps, "begin", lambda self: {}["bug"])
     async with (
         Cluster(config=ALLOWED) as cluster,
         peer(cluster.nodes[0].port) as client,

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from pyredis_cluster import Cluster, Server, virtual_time
-from pyredis_cluster.testing.node import until
+from pyredis_cluster.deployment.waiting import until
 from tests.support.inloop import peer
 from tests.support.wire import ConnectionClosedError
 
@@ -66,9 +66,9 @@ async def test_partitions() -> None:
 @pytest.mark.parametrize(
     ("words", "error"),
     [
-        ("NODE 1 KILL", "there is no node on port 1 in this process"),
+        ("NODE 1 KILL", "there is no node on port 1 in this deployment"),
         ("NODE here KILL", "a node is named by its port"),
-        ("NODE {port} STOP", "syntax error"),
+        ("NODE {port} STOP NOW", "syntax error"),
         ("NODE {port} KILL now", "syntax error"),
         ("NODE {port} PAUSE 0", "PAUSE takes milliseconds"),
         ("NODE {port} PAUSE 1 2", "syntax error"),

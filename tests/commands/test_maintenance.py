@@ -8,8 +8,8 @@ import hiredis
 import pytest
 
 from pyredis_cluster import Cluster, Server, virtual_time
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.testing.node import until
 from tests.support.inloop import peer
 
 ENABLED = {"maint-notifications": True, "enable-fault-command": "yes"}

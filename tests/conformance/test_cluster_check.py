@@ -12,10 +12,10 @@ from dataclasses import replace
 import pytest
 
 from pyredis_cluster import Server
-from pyredis_cluster.testing.cluster_check import rules
-from pyredis_cluster.testing.cluster_check.allow_list import AllowList
-from pyredis_cluster.testing.cluster_check.checker import Checker
-from pyredis_cluster.testing.interception import EVERYWHERE
+from pyredis_cluster.finders.cluster_check import rules
+from pyredis_cluster.finders.cluster_check.allow_list import AllowList
+from pyredis_cluster.finders.cluster_check.checker import Checker
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from tests.conformance import runner
 from tests.conformance.transcript import all_groups, load_group
 from tests.support.servers import our_program, real_program

@@ -46,7 +46,7 @@ def use_servers():
     from pyredis_cluster.admin.address import Address
     from pyredis_cluster.admin.link import Credentials, NodeLink
     from pyredis_cluster.admin.tls import TlsOptions
-    from pyredis_cluster.testing.awaitable import AwaitableCluster
+    from pyredis_cluster.testing.handles.awaitable import AwaitableCluster
 
     async def use(cluster):
         async with AwaitableCluster(*cluster.behind).client() as client:

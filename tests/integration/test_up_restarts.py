@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import redis
 
-from pyredis_cluster.testing.ports import PortReservation
+from pyredis_cluster.deployment.ports import PortReservation
 from tests.support.ports import port_range
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program

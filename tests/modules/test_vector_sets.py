@@ -6,10 +6,10 @@ import random
 import pytest
 
 from pyredis_cluster import Cluster, Server, virtual_time
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.persistence.rdb.form import RdbOptions, RdbSnapshot
 from pyredis_cluster.persistence.rdb.values import load_value
-from pyredis_cluster.testing.node import until
 from tests.support.inprocess import Harness
 from tests.support.vectors import fill
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster import ClusterCheck, try_faults
-from pyredis_cluster.testing.cluster_check.rules import RULES
-from pyredis_cluster.testing.fault_runs.points import KINDS
+from pyredis_cluster.finders.cluster_check.rules import RULES
+from pyredis_cluster.finders.fault_runs.points import KINDS
 from tests.planted import Planted, caches, limiters, locks, payments, queues
 
 ALL = {

@@ -1,6 +1,6 @@
 """Free ports for the servers of tests, reserved until they are released.
 
-See `pyredis_cluster.testing.ports`.
+See `pyredis_cluster.deployment.ports`.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import atexit
 import os
 
 from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET as BUS_OFFSET
-from pyredis_cluster.testing.ports import PORTS, PortReservation
+from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
 __all__ = ["BUS_OFFSET", "RANGE_VARIABLE", "free_port", "free_ports", "release_port"]
 

@@ -222,7 +222,7 @@ class RawClient:
 
 def direct_client(host: str, port: int, timeout_s: float = 15.0) -> RawClient:
     """A client with a direct connection to a server in the background thread. Raises ConnectionError."""
-    from pyredis_cluster.testing.direct.clients import connect_directly
+    from pyredis_cluster.testing.clients.direct import connect_directly
 
     # Each try waits some milliseconds for the servers' thread to become idle.
     for _ in range(2000):

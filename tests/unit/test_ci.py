@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.testing.ports import PortReservation
+from pyredis_cluster.deployment.ports import PortReservation
 from tests.clients.driver.parts import Parts
 from tests.clients.driver.processes import place
 from tests.clients.driver.program import HangError

@@ -20,6 +20,8 @@ ROOT = Path(pyredis_cluster.__file__).parent
 LAYERS = (
     ("cli",),
     ("testing", "admin"),
+    ("finders",),
+    ("deployment",),
     ("server",),
     ("sentinel",),
     ("cluster",),
@@ -39,7 +41,7 @@ LAYERS = (
 
 SERVER_ROOMS = (
     ("server",),
-    ("groups", "loop_load", "stopping"),
+    ("loop_load", "stopping"),
     ("aof", "cluster", "faults", "information", "reconfigure", "replication", "sentinel"),
     ("tls",),
     ("clients", "oom_score", "process", "storage", "unsupported", "users"),
@@ -115,15 +117,40 @@ UP_ROOMS = (
     ("detaching", "hosting"),
     ("processes",),
     ("launch",),
-    ("node",),
-    ("local",),
-    ("resetting",),
-    ("apart", "logs", "member", "obstacles", "report", "sentinels"),
+    ("local", "node"),
+    ("fleet",),
+    ("member",),
+    ("logs", "obstacles", "report", "sentinels"),
     ("data", "free_ports", "options"),
     ("files", "home", "login"),
     ("shape",),
 )
 """The modules of `cli/up/`, in the same way."""
+
+DEPLOYMENT_ROOMS = (
+    ("control",),
+    ("shapes",),
+    ("cluster", "partitions", "place", "processes", "surveying"),
+    ("readiness",),
+    ("node",),
+    ("data", "events", "faults", "time"),
+    ("environment", "local_client", "ports", "waiting"),
+)
+"""The packages and modules of `deployment/`, in the same way."""
+
+FINDER_ROOMS = (("cluster_check", "fault_runs"), ("callers",))
+
+TESTING_ROOMS = (
+    ("plugin",),
+    ("finding", "fixtures", "virtual_time"),
+    ("servers",),
+    ("handles",),
+    ("clients",),
+    ("loop_thread",),
+    ("direct", "simulation"),
+    ("finalizers", "loops", "settings"),
+)
+"""The packages and modules of `testing/`, in the same way. Handles and clients name their servers' types."""
 
 EXECUTION_CORE = {
     *("call", "configuration", "gate", "server_state", "session", "transaction"),
@@ -140,7 +167,7 @@ EXECUTION_CORE = {
 
 RANKS = {name: rank for rank, names in enumerate(LAYERS) for name in names}
 
-WITH_IO = {"cli", "testing", "admin", "server", "socket_errors"}
+WITH_IO = {"cli", "testing", "finders", "deployment", "admin", "server", "socket_errors"}
 
 IMPURE = {
     "asyncio",
@@ -245,6 +272,9 @@ def test_imports_point_downward_even_those_for_types(imports: list[Import]) -> N
     [
         ("server", SERVER_ROOMS),
         ("commands", COMMAND_ROOMS),
+        ("deployment", DEPLOYMENT_ROOMS),
+        ("finders", FINDER_ROOMS),
+        ("testing", TESTING_ROOMS),
         ("cli", CLI_ROOMS),
         ("cli/client", CLIENT_ROOMS),
         ("cli/up", UP_ROOMS),
@@ -263,12 +293,18 @@ def test_rooms_import_downward(
         # Every module of `server/` may import `server/server.py`: some of them work with the whole server.
         if each.module.startswith(f"{PACKAGE}.server.server."):
             continue
+        if package == "testing" and each.is_for_types:
+            continue
         if each.importer.is_relative_to(ROOT / package) and each.module.startswith(prefix):
             importer = each.importer.relative_to(ROOT / package).with_suffix("").parts[0]
             imported = each.module.removeprefix(prefix).partition(".")[0]
-            if importer != imported and ranks[importer] >= ranks[imported]:
+            if importer not in (imported, "__init__") and ranks[importer] >= ranks[imported]:
                 upward.append(str(each))
     assert upward == []
+
+
+def test_the_command_line_uses_nothing_that_is_for_tests_in_python(imports: list[Import]) -> None:
+    assert [str(each) for each in imports if (each.layer, each.imported_layer) == ("cli", "testing")] == []
 
 
 def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]) -> None:

@@ -1,7 +1,8 @@
 """Everything that programs could import and call in the released versions still works.
 
 `released/` has the output of `python -m tests.support.surface` in each of them, less the private machinery
-that was deleted on purpose.
+that was deleted on purpose. `40686fb` called all but the testing API private, so its file lists only the
+import paths of packages that were rearranged since.
 """
 
 import inspect

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.testing.cluster_check.allow_list import AllowList
-from pyredis_cluster.testing.cluster_check.checker import Checker
+from pyredis_cluster.finders.cluster_check.allow_list import AllowList
+from pyredis_cluster.finders.cluster_check.checker import Checker
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.local import LocalFleet

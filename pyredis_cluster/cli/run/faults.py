@@ -16,13 +16,12 @@ from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.finders.fault_runs.campaign import Campaign, Choice, condition_of
+from pyredis_cluster.finders.fault_runs.injector import Injector
+from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
+from pyredis_cluster.finders.fault_runs.points import Point
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.fault_runs.campaign import Campaign, Choice, condition_of
-from pyredis_cluster.testing.fault_runs.injector import Injector
-from pyredis_cluster.testing.fault_runs.outcomes import Failure, Run, Verdict
-from pyredis_cluster.testing.fault_runs.points import Point
-from pyredis_cluster.testing.fault_runs.shard import Deployment
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.local import LocalFleet
@@ -63,8 +62,7 @@ async def _injecting(
     fleet = cast("LocalFleet", suite.nodes.fleet)
     if fleet.clock is None:
         raise UpError("Faults cannot be injected with enable-fault-command no.")
-    deployment = Deployment(lambda: [] if fleet.is_stopped else fleet.members, fleet.clock, fleet.timeline)
-    injector = Injector(point, lambda: [deployment])
+    injector = Injector(point, lambda: [fleet.deployment])
     fleet.set_interceptors((injector,))
     try:
         exit_code = await start(suite)
@@ -79,7 +77,7 @@ async def _quiet_run(
 ) -> Run:
     """Reset the nodes, and run the command with its output in a file."""
     try:
-        await cast("LocalFleet", suite.nodes.fleet).reset()
+        await suite.nodes.fleet.perform("reset", ())
     except CommandError as error:
         raise UpError(str(error).removeprefix("ERR ")) from None
     limit = asyncio.timeout(limit_s)

@@ -11,7 +11,7 @@ from pyredis_cluster.cli.run.command import Command, end_as
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import Wanted
 from pyredis_cluster.cli.up.report import complain, endpoints_of
-from pyredis_cluster.testing.events import Event
+from pyredis_cluster.deployment.events.timeline import Event
 
 _EVENTS_SHOWN = 200
 
@@ -56,7 +56,7 @@ def run_suite(
         try:
             if command.interrupted_by:
                 return -command.interrupted_by
-            endpoints = endpoints_of(nodes.options, nodes.fleet.reports())
+            endpoints = endpoints_of(nodes.options, nodes.fleet.reports)
             return await use(Suite(command, nodes, endpoints.environment(os.environ, templates)))
         finally:
             await nodes.end()

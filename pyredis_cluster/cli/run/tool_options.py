@@ -94,15 +94,15 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
 
 def _checking(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     from pyredis_cluster.cli.run.checking import run_checked
-    from pyredis_cluster.testing.cluster_check.allow_list import AllowList
+    from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 
     return partial(run_checked, AllowList(values["cluster_allow"]), values["cluster_check_json"])
 
 
 def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     from pyredis_cluster.cli.run.faults import replay, run_with_faults
-    from pyredis_cluster.testing.fault_runs.campaign import BUDGET, Choice
-    from pyredis_cluster.testing.fault_runs.points import parse_point
+    from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Choice
+    from pyredis_cluster.finders.fault_runs.points import parse_point
 
     if values["fault_at"] is not None:
         return partial(replay, parse_point(values["fault_at"]))

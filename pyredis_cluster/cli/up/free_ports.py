@@ -6,7 +6,7 @@ import contextlib
 import random
 
 from pyredis_cluster.cli.up.shape import Shape, UpError
-from pyredis_cluster.testing.ports import PORTS, PortReservation
+from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
 _FIRST = 7000
 _STEP = 10

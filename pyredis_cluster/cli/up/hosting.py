@@ -8,7 +8,7 @@ import os
 import tempfile
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Protocol
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.options import (
@@ -28,46 +28,15 @@ from pyredis_cluster.cli.up.options import (
     with_options_of,
     without_refused,
 )
-from pyredis_cluster.cli.up.report import NodeReport, complain, notes_of
+from pyredis_cluster.cli.up.report import complain, notes_of
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.testing.events import Timeline
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.fleet import Fleet
 
 MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
 Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
-
-
-class Fleet(Protocol):
-    """The nodes of one `pyredis-cluster up`: all in this process, or each in a process of its own."""
-
-    timeline: Timeline
-    """The events of the nodes since they became ready."""
-
-    async def start(self) -> None:
-        """Start all nodes and wait until they are ready. Raises StartError and UpError."""
-
-    def stop(self, signal_name: str = "", *, force: bool = False) -> None:
-        """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
-
-        A node that cannot save its data keeps running, and a message says so, unless `force` is set.
-        """
-
-    @property
-    def goes_on(self) -> bool:
-        """Whether a node still runs after `stop` because it cannot save its data."""
-
-    def kill(self) -> None:
-        """End the nodes at once, without saving, if each has a process of its own. Otherwise do nothing."""
-
-    async def wait_until_stopped(self) -> int:
-        """Wait until the last node has ended. Returns the exit code."""
-
-    @property
-    def is_stopped(self) -> bool:
-        """Whether `stop` has been called."""
-
-    def reports(self) -> Sequence[NodeReport]:
-        """The present role and slots of each node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,7 +162,8 @@ def _processes() -> Launch:
         launched = launch_all(
             [f"{options.host}:{node.port}" for node in plans], has_secrets=has_secrets(options)
         )
-        return lambda loop: ProcessFleet(loop, options, plans, launched)
+        by_port = dict(zip(options.shape.ports, launched, strict=True))
+        return lambda loop: ProcessFleet(loop, options, plans, by_port)
 
     import_all()
     return launch
@@ -228,7 +198,7 @@ async def _start(fleet: Fleet) -> str:
     error = ready.exception()
     if error is None or fleet.is_stopped:
         return ""
-    if isinstance(error, (UpError, StartError)):
+    if isinstance(error, (UpError, StartError, RuntimeError)):
         return str(error) or "The nodes cannot be started."
     raise error
 

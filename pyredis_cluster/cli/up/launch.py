@@ -12,25 +12,15 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import IO, Any, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.processes.node import Launched
 
 CAN_FORK = sys.platform == "linux"
 """Whether nodes are started by `os.fork`. Outside Linux, fork is missing or breaks system libraries."""
-
-
-class Launched(NamedTuple):
-    """A running process. `requests` is its standard input and `answers` its standard output.
-
-    `wait` blocks until the process ends and returns its exit code, which is negative for a signal.
-    """
-
-    pid: int
-    requests: IO[bytes]
-    answers: IO[bytes]
-    wait: Callable[[], int]
-    kill: Callable[[], None]
 
 
 def import_all() -> None:
@@ -47,7 +37,7 @@ def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launc
     Only allowed while there are no threads and no event loop. Raises OSError.
     """
     if has_secrets or not CAN_FORK:
-        return [_spawn(name) for name in names]
+        return [spawn(name) for name in names]
     # Exclude all present objects from garbage collection. The collector would write to them, and the
     # system would then copy the memory that this process shares with its forks.
     gc.collect()
@@ -79,10 +69,13 @@ def start_apart(module: str, arguments: Sequence[str], **streams: Any) -> subpro
         }
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
     safe_path = [] if Path(__file__).resolve().parents[3] == Path.cwd() else ["-P"]
-    return subprocess.Popen([python, *safe_path, "-m", module, *arguments], bufsize=0, **streams, **apart)
+    return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **apart)
 
 
-def _spawn(name: str) -> Launched:
+def spawn(name: str) -> Launched:
+    """Start a process that runs `node.py`, as a new program. Raises OSError."""
+    from pyredis_cluster.deployment.processes.node import Launched
+
     # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
     process = start_apart(
         "pyredis_cluster.cli.up.node", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -93,6 +86,8 @@ def _spawn(name: str) -> Launched:
 
 
 def _fork(name: str, others: Sequence[Launched]) -> Launched:
+    from pyredis_cluster.deployment.processes.node import Launched
+
     requests, answers = os.pipe(), os.pipe()
     pid = os.fork()
     if not pid:
@@ -106,8 +101,8 @@ def _fork(name: str, others: Sequence[Launched]) -> Launched:
     os.close(answers[1])
     return Launched(
         pid,
-        os.fdopen(requests[1], "wb", 0),
-        os.fdopen(answers[0], "rb", 0),
+        os.fdopen(requests[1], "wb"),
+        os.fdopen(answers[0], "rb"),
         lambda: os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]),
         lambda: os.kill(pid, signal.SIGKILL),
     )

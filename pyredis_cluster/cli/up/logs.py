@@ -54,11 +54,6 @@ class Lines:
         for data in kept or ():
             self.write(data)
 
-    @property
-    def kept_count(self) -> int:
-        """The number of log lines that wait for `release` to print them."""
-        return len(self._kept or ())
-
     def keep_only(self, count: int) -> None:
         """Of the log lines that wait for `release`, keep the first `count`, and never print the others."""
         if self._kept is not None:

@@ -1,85 +1,120 @@
-"""A node of `pyredis-cluster up` that runs in this process. Clients can end it and start it again."""
+"""A node of `up` and `run`, in the process in which it runs. Its files are in a directory."""
 
 from __future__ import annotations
 
-import math
+import contextlib
+import os
+import shutil
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.data import UpServer
-from pyredis_cluster.server.groups.restart import Restart
-from pyredis_cluster.testing.events import Timeline, observe
+from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
+from pyredis_cluster.cli.up.obstacles import Obstacle, obstacle_of
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
+from pyredis_cluster.cli.up.report import NodeReport, report_of
+from pyredis_cluster.cli.up.sentinels import sentinel_config
+from pyredis_cluster.deployment.node import LocalNode
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.deployment.events.timeline import Timeline
+    from pyredis_cluster.server.log import Log
+    from pyredis_cluster.system import Clock
 
 
-class LocalNode:
-    """A node that clients can end and start again.
-
-    `make` is called at each start to create a server from the node's files. `replaced` is called with the old
-    and the new server when the node is started again. Exceptions from `make` are not caught.
-    """
+class UpNode(LocalNode):
+    """At each start, `make` creates its server, with the log that has the time of `clock`."""
 
     def __init__(
         self,
-        host: str,
-        port: int,
-        make: Callable[[], UpServer],
-        replaced: Callable[[UpServer, UpServer], None],
+        options: UpOptions,
+        plan: NodePlan,
+        timeline: Timeline,
+        make: Callable[[Config, Log], UpServer],
+        clock: Clock | None = None,
     ) -> None:
-        self.host = host
-        self.port = port
+        super().__init__(options.host, plan.port)
+        self._options = options
+        self._plan = plan
+        self._told = timeline
         self._make = make
-        self._replaced = replaced
-        self._timeline: Timeline | None = None
-        self.restart = Restart(self.start)
-        self.server = self._new_server()
+        self._clock = clock
+        self._lines = Lines()
+        self._warnings = RecentWarnings()
 
     def _new_server(self) -> UpServer:
-        server = self._make()
-        server.stopping.start_again = self.restart.after
+        config = (sentinel_config if self._plan.is_sentinel else node_config)(self._options, self._plan)
+        log, self._warnings = start_log(config, self._plan, self._lines, self._clock)
+        wants_aof = config.flag("appendonly")
+        server = self._make(config, log)
+        self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
 
-    def report_to(self, timeline: Timeline | None) -> None:
-        """From now on, add the events of this node to `timeline`; with None, report them nowhere."""
-        self._timeline = timeline
-        self.server.state.observer = None
-        if timeline is not None:
-            observe(self.server, timeline, f"{self.host}:{self.port}")
-            self.server.stopping.on_stop.append(lambda: self._note("is stopped"))
+    def _delete_files(self, *, only_snapshot: bool) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            if only_snapshot:
+                os.unlink(self.server.config.path("dbfilename"))
+            else:
+                shutil.rmtree(self._plan.home)
+        os.makedirs(self._plan.home, exist_ok=True)
 
-    def _note(self, what: str) -> None:
-        if self._timeline is not None:
-            self._timeline.note(f"{self.host}:{self.port}", what)
+    def _explain_start(self) -> str:
+        return start_failure(self.host, self.port, self._warnings.take())
 
-    def renew(self) -> None:
-        """Replace the server, which has ended, by one that is not started yet."""
-        self.server = self._new_server()
+    def fall_silent(self) -> None:
+        """Hold back log lines, and report no events, while all nodes start."""
+        self._lines.hold()
+        self.report_to(None)
 
-    @property
-    def is_up(self) -> bool:
-        """Whether the server runs."""
-        return not self.server.stopped.is_set()
+    def speak(self) -> None:
+        """Print the log lines that were held back, and report events from now on."""
+        if self._plan.is_sentinel:
+            self._lines.keep_only(0)  # They name the servers, as the table of `up` does.
+        self._lines.release()
+        self.report_to(self._told)
 
-    def kill(self) -> None:
-        """End the server at once, without saving."""
-        self.server.stopping.kill()
-        self._note("is killed")
+    def obstacle(self) -> Obstacle | None:
+        """What keeps the node from being ready. None while it loads its data."""
+        server = self.server
+        return None if server.loading.is_active else Obstacle(obstacle_of(server), self._warnings.recent)
 
-    async def start(self) -> None:
-        """Start the server again from its files. Raises StartError."""
-        self.restart.cancel()
-        ended = self.server
-        self.renew()
-        self._replaced(ended, self.server)
-        self.report_to(self._timeline)
-        self._note("starts")
-        await self.server.start()
+    def is_kept(self) -> bool:
+        """Whether a normal shutdown keeps all data."""
+        return isinstance(self.server, UpServer) and self.server.is_kept
 
-    def pause(self, seconds: float = math.inf) -> None:
-        """Stop serving clients for some seconds, or until `resume` is called."""
-        self.server.freeze(seconds * 1000)
-        self._note("pauses" if math.isinf(seconds) else f"pauses for {seconds:g} s")
+    def report(self) -> NodeReport:
+        """The present role and slots."""
+        return report_of(self.server)
 
-    def resume(self) -> None:
-        """Serve clients again after `pause`."""
-        if self.server.freezer.is_paused:
-            self._note("resumes")
-        self.server.freezer.thaw()
+    def shut_down(self, signal_name: str = "", force: bool = False) -> list[str] | None:
+        """Save the data and end the server. If it goes on because it cannot save, returns its warnings."""
+        self._stay_down()
+        self.report_to(None)
+        if not self.is_up:
+            return None
+        keeps = self._options.directory is not None
+        if not keeps:
+            self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
+        self._warnings.take()
+        save, is_forced = shutdown_options(self.server.config, signal_name, keeps=keeps)
+        return (
+            None
+            if self.server.shutdown(save=save, now=True, force=force or is_forced)
+            else self._warnings.take()
+        )
+
+
+def start_failure(host: str, port: int, warnings: list[str]) -> str:
+    """The message for a node that did not start, with the last warnings from its log."""
+    return "\n  ".join([f"Node {host}:{port} cannot be started.", *warnings])
+
+
+def shutdown_options(config: Config, signal_name: str, *, keeps: bool) -> tuple[bool | None, bool]:
+    """The arguments `save` and `force` of `Server.shutdown`, from `shutdown-on-sigint` or `-sigterm`.
+
+    Without a directory (`keeps` is False) nothing is saved unless these directives ask for it.
+    """
+    words = config.words(f"shutdown-on-{signal_name.lower()}") if signal_name in ("SIGINT", "SIGTERM") else ()
+    save = True if "save" in words else False if "nosave" in words or not keeps else None
+    return save, "force" in words or not keeps

@@ -30,21 +30,21 @@ class Obstacle(NamedTuple):
 def obstacle_of(server: Server) -> str:
     """What fails for `server` now; empty if nothing does, or if it only has to wait, as for a full sync."""
     # Imported here, because most starts are over before anybody asks.
+    from pyredis_cluster.deployment.surveying import facts_of
     from pyredis_cluster.diagnosis.reasons import hindrance
-    from pyredis_cluster.testing.surveying import facts_of
 
     return hindrance(facts_of(server))
 
 
 async def unless_hindered(
-    ready: Awaitable[None], host: str, obstacles: Callable[[], Mapping[int, Obstacle]]
+    ready: Awaitable[None], host: str, obstacles: Callable[[], Awaitable[Mapping[int, Obstacle]]]
 ) -> None:
     """Wait for `ready`, but raise UpError if an obstacle lasts. `obstacles` gives each node's, by port."""
     waiting = asyncio.ensure_future(ready)
     counts: Counter[tuple[int, str]] = Counter()
     try:
         while not (await asyncio.wait([waiting], timeout=_POLL_S))[0]:
-            found = obstacles()
+            found = await obstacles()
             seen = Counter((port, each.text) for port, each in found.items() if each.text)
             # An obstacle that a look misses keeps most of its count: each new attempt hides it briefly.
             counts = counts + seen - Counter(dict.fromkeys(counts.keys() - seen.keys(), 3))

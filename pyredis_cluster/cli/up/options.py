@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -16,7 +15,7 @@ from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, SourceLine, load_text
-from pyredis_cluster.config.plain_text import as_utf8, odd_option
+from pyredis_cluster.config.plain_text import odd_option
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.tls.certificates import certificates_in
 from pyredis_cluster.version import DEFAULT
@@ -437,18 +436,6 @@ def _with_only_user(config: Config, name: bytes) -> Config:
     if name != b"default":
         copy.users.append((b"default", b"off"))
     return copy
-
-
-def starts_as_replica(node: NodePlan) -> bool:
-    """Whether a node will start as a replica, according to its files."""
-    for path, mark in (
-        (os.path.join(node.home, "nodes.conf"), b"myself,slave"),
-        (node.conf_file, b"replicaof "),
-    ):
-        with contextlib.suppress(OSError, ValueError), open(path, "rb") as file:
-            if mark in as_utf8(file.read()):
-                return True
-    return False
 
 
 def fixed_lines(node: NodePlan) -> list[bytes]:

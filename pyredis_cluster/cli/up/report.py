@@ -22,8 +22,8 @@ from pyredis_cluster.cli.up.options import (
     kept_directives,
 )
 from pyredis_cluster.cluster.bitmap import ranges
+from pyredis_cluster.deployment.environment import Endpoints, url_of
 from pyredis_cluster.server.tls.certificates import certificates_in
-from pyredis_cluster.testing.environment import Endpoints, url_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.shape import LastStart
@@ -68,13 +68,6 @@ def report_of(server: Server) -> NodeReport:
         primary = server.replication_roles.primary
         followed = primary[1] if primary is not None else 0
     return replace(report, role=REPLICA, primary_port=followed) if followed else report
-
-
-def report_from(fields: dict[str, object]) -> NodeReport:
-    """The report that a node's process sent as JSON, from its decoded fields."""
-    slots = fields.pop("slots")
-    assert isinstance(slots, list)
-    return NodeReport(slots=tuple((first, last) for first, last in slots), **fields)  # type: ignore[arg-type]
 
 
 def complain(text: str) -> None:

@@ -8,15 +8,18 @@ import os
 import shutil
 import signal
 from collections.abc import Callable, Collection
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from pyredis_cluster.cli.signals import handle_ending_signals
 from pyredis_cluster.cli.up.detaching import down_command
 from pyredis_cluster.cli.up.home import POLL_S, Detached, Home
-from pyredis_cluster.cli.up.hosting import Fleet, Nodes, with_nodes
+from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import UpOptions, Wanted
 from pyredis_cluster.cli.up.report import complain, json_line, table
-from pyredis_cluster.testing.events import Event
+from pyredis_cluster.deployment.events.timeline import Event
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.fleet import Fleet
 
 
 def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Collection[str] = ()) -> int:
@@ -40,7 +43,7 @@ async def _run(nodes: Nodes, wanted: Wanted, *, as_json: bool) -> int:
     await nodes.start()
     async with _page(nodes, wanted) as web:
         if not fleet.is_stopped:
-            reports = fleet.reports()
+            reports = fleet.reports
             text = (
                 json_line(options, reports, web) if as_json else table(options, reports, nodes.notes, web=web)
             )
@@ -74,7 +77,7 @@ def bring_up_detached(wanted: Wanted, name: str) -> int:
         try:
             async with _page(nodes, wanted) as web:
                 if not fleet.is_stopped:
-                    reports = fleet.reports()
+                    reports = fleet.reports
                     notes = [*nodes.notes, f"The events of the nodes are in {home.log}."]
                     text = table(options, reports, notes, end=f"`{down_command(name)}`", web=web)
                     home.publish(

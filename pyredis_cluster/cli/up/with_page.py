@@ -9,7 +9,6 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.up.hosting import Nodes
-from pyredis_cluster.cli.up.local import LocalFleet
 from pyredis_cluster.cli.up.report import endpoints_of
 from pyredis_cluster.cli.web.page import live_page
 from pyredis_cluster.cli.web.site import Site
@@ -18,14 +17,14 @@ from pyredis_cluster.cli.web.site import Site
 def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
     """A context in which the page of these started nodes is served. It yields the page's address."""
     fleet, options = nodes.fleet, nodes.options
-    endpoints = endpoints_of(options, fleet.reports())
+    endpoints = endpoints_of(options, fleet.reports)
     files = endpoints.certificates
     tls = TlsOptions(files.ca, None, files.client, files.client_key) if files is not None else None
     needs_login = bool(endpoints.username or endpoints.password)
     login = Credentials(endpoints.username or None, endpoints.password if needs_login else None, tls)
     sentinels = {f"{host}:{port}" for host, port in endpoints.sentinels}
     site = Site(lambda to: Credentials(tls=tls) if to in sentinels else login, timeline=fleet.timeline)
-    if not isinstance(fleet, LocalFleet):
+    if not fleet.is_local:
         seeds = [Address(options.host, port, 0) for port in options.shape.ports]
         note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
         return live_page(replace(site, seeds=seeds, note=note))
@@ -34,9 +33,9 @@ def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
     return live_page(
         replace(
             site,
-            members=lambda: fleet.nodes,
+            members=lambda: fleet.deployment.nodes,
             clock=fleet.clock,
-            add_node=fleet.add_node if options.shape.is_cluster and not keeps_data else None,
+            add_node=fleet.deployment.add_node if options.shape.is_cluster and not keeps_data else None,
             keeps_data=keeps_data,
             note=note
             if fleet.clock is not None

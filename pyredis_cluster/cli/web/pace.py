@@ -8,7 +8,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from pyredis_cluster.testing.clock import Clock
+    from pyredis_cluster.deployment.time.clock import Clock
 
 SPEEDS: Final = (0, 0.1, 0.25, 1, 4)
 _TICK_S: Final = 0.04

@@ -18,7 +18,7 @@ from pyredis_cluster.diagnosis.survey import Survey
 from pyredis_cluster.diagnosis.wording import counted
 
 if TYPE_CHECKING:
-    from pyredis_cluster.testing.events import Event
+    from pyredis_cluster.deployment.events.timeline import Event
 
 _WRITE_LIMIT_S: Final = 0.5
 _ACTION_LIMIT_S: Final = 120.0

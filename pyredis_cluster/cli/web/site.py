@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pyredis_cluster.admin.address import Address
     from pyredis_cluster.admin.link import Credentials
-    from pyredis_cluster.server.groups.server_group import Member
-    from pyredis_cluster.testing.clock import Clock
-    from pyredis_cluster.testing.events import Timeline
+    from pyredis_cluster.deployment.events.timeline import Timeline
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.deployment.time.clock import Clock
 
 
 class RefusalError(Exception):
@@ -32,10 +32,10 @@ class Site:
 
     credentials: Callable[[str], Credentials]
     seeds: Sequence[Address] = ()
-    members: Callable[[], Sequence[Member]] = tuple
+    members: Callable[[], Sequence[LocalNode]] = tuple
     timeline: Timeline | None = None
     clock: Clock | None = None
-    add_node: Callable[[], Awaitable[Member]] | None = None
+    add_node: Callable[[], Awaitable[LocalNode]] | None = None
     keeps_data: bool = False
     is_read_only: bool = False
     note: str = ""

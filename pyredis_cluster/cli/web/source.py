@@ -50,7 +50,7 @@ class Source:
         if not members:
             return {}
         # Imported here, because `status --web` needs no part of the server.
-        from pyredis_cluster.testing.surveying import facts_of_member
+        from pyredis_cluster.deployment.surveying import facts_of_member
 
         return {facts.address: facts for facts in map(facts_of_member, members)}
 

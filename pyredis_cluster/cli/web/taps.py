@@ -11,7 +11,7 @@ from pyredis_cluster.cluster.wire import MessageType
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.messages import Header
-    from pyredis_cluster.server.groups.server_group import Member
+    from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
 
 _MOST_GOSSIP: Final = 24
@@ -39,7 +39,7 @@ class Taps:
         self._gossip: deque[Flight] = deque(maxlen=_MOST_GOSSIP)
         self._others: deque[Flight] = deque(maxlen=_MOST_OTHERS)
 
-    def attach(self, members: Iterable[Member], *, on: bool) -> None:
+    def attach(self, members: Iterable[LocalNode], *, on: bool) -> None:
         """Listen to these nodes, or stop that. Call it regularly: a node loses its tap when it restarts."""
         for member in filter(lambda each: each.is_up, members):
             address, server = f"{member.host}:{member.port}", member.server

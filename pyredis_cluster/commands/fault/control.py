@@ -1,22 +1,20 @@
-"""FAULT RESET, WAIT, MIGRATE and EVENTS: what a test suite in any language does with all its nodes."""
+"""FAULT RESET, SNAPSHOT, RESTORE, WAIT, MIGRATE and EVENTS: for suites in any language."""
 
 from __future__ import annotations
 
 from pyredis_cluster.commands.cluster.container import cluster_node
-from pyredis_cluster.commands.fault.nodes import parse_port, reply_later
-from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, faults_of, parse_slot_range
+from pyredis_cluster.commands.fault.performing import parse_port, perform
+from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, parse_slot_range
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.interfaces.server_group import Control
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
-from pyredis_cluster.protocol.numbers import integer_between
+from pyredis_cluster.protocol.numbers import floating, integer_between
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import key_slot
 
 _WAIT_MS = 60_000
 _MOST_MS = 2**31
 _BAD_LIMIT = CommandError("ERR the time limit is a whole number of milliseconds, at least 0")
-_BY_ITSELF = CommandError("ERR this server was started by itself: start it with `up`, `run` or in a test")
-_IN_TRANSACTION = CommandError("ERR this subcommand has to wait, which is not possible inside a transaction")
+_BAD_PART = CommandError("ERR PART takes a number from 0 to 1")
 
 
 @fault.command(
@@ -33,8 +31,39 @@ def fault_reset(call: Call, argv: list[bytes]) -> Reply:
     stays open; others are closed if the nodes have to be started again. Raises an error if data is kept in a
     directory.
     """
-    control = _control(call)
-    return reply_later(call, argv, lambda done: control.reset(call.session, done))
+    return perform(call, argv, "reset")
+
+
+@fault.command(
+    "FAULT SNAPSHOT",
+    arity=3,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="name",
+    summary="Copies the data of all nodes.",
+)
+def fault_snapshot(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT SNAPSHOT name
+
+    OK when the data, and in a cluster the roles and slots, are kept under that name, which outlasts a reset.
+    """
+    return perform(call, argv, "snapshot", argv[2])
+
+
+@fault.command(
+    "FAULT RESTORE",
+    arity=3,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="name",
+    summary="Returns all nodes to a snapshot.",
+)
+def fault_restore(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT RESTORE name
+
+    OK when the replicas have the data, too. This connection stays open, as in FAULT RESET.
+    """
+    return perform(call, argv, "restore", argv[2])
 
 
 @fault.command(
@@ -54,8 +83,7 @@ def fault_wait(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) > 3:
         raise SYNTAX_ERROR
     limit_ms = integer_between(argv[2], 0, _MOST_MS, _BAD_LIMIT) if len(argv) == 3 else _WAIT_MS
-    control = _control(call)
-    return reply_later(call, argv, lambda done: control.wait(limit_ms, done))
+    return perform(call, argv, "wait", limit_ms)
 
 
 @fault.command(
@@ -63,16 +91,16 @@ def fault_wait(call: Call, argv: list[bytes]) -> Reply:
     arity=-4,
     flags=FLAGS,
     since=SINCE,
-    syntax="slots=<KEY name | range=(SLOT start-slot end-slot)> [TO port] [HALF]",
+    syntax="slots=<KEY name | range=(SLOT start-slot end-slot)> [TO port] [HALF | PART share] [ATOMIC]",
     summary="Moves slots to another primary, wholly or half-way.",
 )
 def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT MIGRATE <KEY key | SLOT start end> [TO port] [HALF]
+    """FAULT MIGRATE <KEY key | SLOT start end> [TO port] [HALF | PART share] [ATOMIC]
 
     Moves the slots with their keys, and replies with the port of their target. That is by default the target
-    of an unfinished migration of the first slot, or else the primary after its owner. With HALF, the slots
-    stay open when half of their keys have moved. Raises an error outside a cluster, if the target is not a
-    primary, or if no running node owns a slot.
+    of an unfinished migration of the first slot, or else the primary after its owner. With HALF or PART,
+    the slots stay open when that share of their keys has moved. Raises an error outside a cluster, if the
+    target is not a primary, or if no running node owns a slot.
     """
     words = iter(argv[3:])
     if argv[2].upper() == b"KEY":
@@ -81,19 +109,21 @@ def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
         first, last = parse_slot_range(words)
     else:
         raise SYNTAX_ERROR
-    port, half = 0, False
+    port, part, atomic = 0, None, False
     for option in words:
         if option.upper() == b"HALF":
-            half = True
+            part = 0.5
+        elif option.upper() == b"PART":
+            if not 0 <= (part := floating(next(words, b""), _BAD_PART)) <= 1:
+                raise _BAD_PART
+        elif option.upper() == b"ATOMIC":
+            atomic = True
         elif option.upper() == b"TO":
             port = parse_port(next(words, b""))
         else:
             raise SYNTAX_ERROR
     cluster_node(call)
-    control = _control(call)
-    return reply_later(
-        call, argv, lambda done: control.migrate(range(first, last + 1), port, done, half=half)
-    )
+    return perform(call, argv, "migrate", range(first, last + 1), port, part, atomic)
 
 
 @fault.command("FAULT EVENTS", arity=2, flags=FLAGS, since=SINCE, summary="Returns the events of all nodes.")
@@ -102,13 +132,4 @@ def fault_events(call: Call, argv: list[bytes]) -> Reply:
 
     An array with a line for each of the latest events since the start or the last reset, the oldest first.
     """
-    return reply_later(call, argv, _control(call).events)
-
-
-def _control(call: Call) -> Control:
-    control = faults_of(call).control
-    if control is None:
-        raise _BY_ITSELF
-    if call.session.deny_blocking:
-        raise _IN_TRANSACTION
-    return control
+    return perform(call, argv, "events")

@@ -65,30 +65,46 @@ LIST
 HEAL [<id> ...]
     End these faults, or all of this node.
 HEAL ALL
-    End all faults and pauses of all nodes of this process.
+    End all faults and pauses of all nodes.
+DROP (CLIENT|BUS|REPLICATION|SENTINEL)
+    Close all connections of that kind, once.
 NODE <port> <action>
-    Have something befall a node that runs in this process. Actions are:
+    Act on a node of the same deployment. Actions are:
     * KILL
       End at once, with nothing saved.
-    * START, RESTART
+    * STOP [SAVE|NOSAVE]
+      Shut down in order.
+    * START
       Start again; reply when it serves.
+    * RESTART, REBOOT
+      KILL and START; STOP and START.
     * PAUSE [<milliseconds>], RESUME
       Do nothing for so long, or until told.
+    * REMOVE
+      End for good; the others forget it.
     * REPLACE [PAUSE <milliseconds>] [GRACE <seconds>]
       Replace it, with maintenance notifications. Writes wait during PAUSE, and
       old connections are closed after GRACE.
-PARTITION <port> [<port> ...] [ONEWAY]
-    Let nothing pass between these nodes and all others, or not to the others.
-CLOCK ADVANCE <milliseconds>
-    Have time go by for all nodes of this process; reply when what happens
-    within it has happened.
+ADD [REPLICAOF <port>]
+    Start another node, and return its port.
+FAILOVER [<port> [FORCE]]
+    Let a replica take over, in a cluster the one on that port; reply afterwards.
+PARTITION <port> [<port> ...] [FROM <port> [<port> ...]] [ONEWAY]
+    Let nothing pass between these nodes and the others, or not to the others.
+CLOCK (ADVANCE <milliseconds>|FREEZE|UNFREEZE)
+    Move the time of all nodes, and reply when all that was due has happened; or
+    stop the time, or let it go on.
 RESET
     Return all nodes to the state after the start. This connection stays open.
+SNAPSHOT <name>
+    Copy the data, roles and slots of all nodes.
+RESTORE <name>
+    Return to that copy. This connection stays open.
 WAIT [<milliseconds>]
     Reply when the running nodes agree, serve all slots, and are in sync.
-MIGRATE (KEY <key>|SLOT <first> <last>) [TO <port>] [HALF]
-    Move slots to that primary, or to the next one. With HALF, stop when half of
-    their keys have moved.
+MIGRATE (KEY <key>|SLOT <first> <last>) [TO <port>] [HALF|PART <share>] [ATOMIC]
+    Move slots to that primary, or to the next one. With HALF or PART, stop when
+    that share of their keys has moved.
 EVENTS
     Return the latest events of all nodes, such as failures and votes.
 """

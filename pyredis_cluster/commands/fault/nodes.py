@@ -1,30 +1,33 @@
-"""FAULT NODE, PARTITION and CLOCK: faults of the nodes that run in this process."""
+"""FAULT NODE, ADD, FAILOVER, PARTITION and CLOCK: what befalls the nodes of a deployment."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault, faults_of
+from pyredis_cluster.commands.fault.performing import parse_port, perform, reply_later
+from pyredis_cluster.commands.fault.replies import FLAGS, SINCE, fault
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.interfaces.server_group import ServerGroup, replacement_reply
+from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
 from pyredis_cluster.execution.maintenance.replacement import Schedule, replace_endpoint
-from pyredis_cluster.execution.waiting.blocking import Blocked
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_between
-from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
+from pyredis_cluster.protocol.reply import Reply
 
-_LAST_PORT = 65535
 _MOST_MS = 2**31
-_BAD_PORT = CommandError("ERR a node is named by its port")
 _BAD_DURATION = CommandError("ERR PAUSE takes milliseconds, above 0")
 _MOST_ADVANCED_MS = 100 * 366 * 24 * 3_600_000
 _BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years")
-_CANNOT_WAIT_FOR_TIME = CommandError("ERR time cannot be moved inside a transaction")
-_ALONE = CommandError("ERR this node knows of no others in its process")
-_CANNOT_WAIT = CommandError("ERR a node cannot be started inside a transaction")
-_CANNOT_REPLACE = CommandError("ERR a node cannot be replaced inside a transaction")
 _BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
 _FOR_EVER_MS = float("inf")
+_PLAIN_ACTIONS: dict[bytes, Operation] = {
+    b"KILL": "kill",
+    b"START": "start",
+    b"RESTART": "kill_and_start",
+    b"REBOOT": "restart",
+    b"RESUME": "resume",
+    b"REMOVE": "remove",
+}
+_SAVING: dict[tuple[bytes, ...], bool | None] = {(): None, (b"SAVE",): True, (b"NOSAVE",): False}
 
 
 @fault.command(
@@ -33,46 +36,30 @@ _FOR_EVER_MS = float("inf")
     flags=FLAGS,
     since=SINCE,
     syntax=(
-        "port action=<KILL | START | RESTART | pause=(PAUSE [milliseconds]) | RESUME"
+        "port action=<KILL | stop=(STOP [SAVE | NOSAVE]) | START | RESTART | REBOOT"
+        " | pause=(PAUSE [milliseconds]) | RESUME | REMOVE"
         " | replace=(REPLACE [PAUSE milliseconds] [GRACE seconds])>"
     ),
-    summary="Stops, starts, pauses or replaces a node in this process.",
+    summary="Stops, starts, pauses, removes or replaces a node.",
 )
 def fault_node(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT NODE port <KILL | START | RESTART | PAUSE [milliseconds] | RESUME | REPLACE [option value]...>
+    """FAULT NODE port action [argument ...]
 
-    OK; after START and RESTART it is sent when the node accepts clients again. There is no reply if a client
-    kills the node it is connected to. Raises an error if there is no such node, or if it is in the wrong
-    state. REPLACE replies with the `port` of the new node and the number of `closed` connections.
+    OK when it is done. There is no reply if a client ends the node it is connected to. Raises an error if
+    there is no such node, or if it is in the wrong state. REPLACE replies with the `port` of the new node and
+    the number of `closed` connections.
     """
     port = parse_port(argv[2])
     action, arguments = argv[3].upper(), argv[4:]
     if action == b"REPLACE":
         return _replace(call, argv, port, _schedule(arguments))
-    server_group = _server_group(call)
     if action == b"PAUSE" and len(arguments) <= 1:
-        server_group.pause(port, _duration_ms(arguments))
-        return OK
-    if arguments:
+        return perform(call, argv, "pause", port, _duration_ms(arguments))
+    if action == b"STOP" and (saving := tuple(map(bytes.upper, arguments))) in _SAVING:
+        return perform(call, argv, "stop", port, _SAVING[saving])
+    if arguments or action not in _PLAIN_ACTIONS:
         raise SYNTAX_ERROR
-    if action == b"KILL":
-        server_group.kill(port)
-    elif action == b"RESUME":
-        server_group.resume(port)
-    elif action in (b"START", b"RESTART"):
-        if call.session.deny_blocking:
-            raise _CANNOT_WAIT
-        if action == b"RESTART":
-            server_group.kill(port)
-        return reply_later(call, argv, lambda done: server_group.start(port, done))
-    else:
-        raise SYNTAX_ERROR
-    return OK
-
-
-def parse_port(word: bytes) -> int:
-    """Read the port that names a node. Raises CommandError."""
-    return integer_between(word, 1, _LAST_PORT, _BAD_PORT)
+    return perform(call, argv, _PLAIN_ACTIONS[action], port)
 
 
 def _schedule(options: list[bytes]) -> Schedule:
@@ -90,43 +77,15 @@ def _schedule(options: list[bytes]) -> Schedule:
 
 
 def _replace(call: Call, argv: list[bytes], port: int, schedule: Schedule) -> Reply:
-    """Replace a node, then reply with the `port` of its successor and the number of `closed` connections."""
-    if call.session.deny_blocking:
-        raise _CANNOT_REPLACE
     server = call.server
+    if server.cluster is not None or port != server.config.client_port:
+        return perform(call, argv, "replace", port, schedule)
 
+    # A standalone server can simulate its own replacement, even if it belongs to no deployment.
     def begin(done: Callable[[Reply], object]) -> None:
-        # A standalone server can simulate its own replacement, without access to other nodes.
-        if server.cluster is None and port == server.config.client_port:
-            replace_endpoint(server, schedule, lambda closed: done(replacement_reply(port, closed)))
-        else:
-            _server_group(call).replace(port, schedule, done)
+        replace_endpoint(server, schedule, lambda closed: done(replacement_reply(port, closed)))
 
     return reply_later(call, argv, begin)
-
-
-def reply_later(call: Call, argv: list[bytes], begin: Callable[[Callable[[Reply], object]], None]) -> Reply:
-    """Start an operation by calling `begin`, and block the client until the operation has a result.
-
-    `begin` gets a function, which the operation calls with the reply for the client. NO_REPLY, which a
-    bug in the operation causes, closes the connection.
-    """
-    server, session = call.server, call.session
-
-    def finish(reply: Reply) -> None:
-        if reply is NO_REPLY:
-            session.close(after_flush=False)
-        elif session.blocked is not None:  # None if the client has disconnected
-            session.unblock(reply)
-
-    # The result may arrive while another server in this process is running. With `call_later`, this server
-    # sends the reply from its own callback, or not at all if it was stopped meanwhile.
-    begin(lambda reply: server.host.call_later(0, finish, reply))
-    entry = server.table.find(argv)
-    assert entry is not None
-    if session.blocked is None and not session.is_closing:
-        session.become_blocked(Blocked(entry, argv, [], None, None))
-    return NO_REPLY
 
 
 def _duration_ms(arguments: list[bytes]) -> float:
@@ -139,55 +98,77 @@ def _duration_ms(arguments: list[bytes]) -> float:
 
 
 @fault.command(
+    "FAULT ADD", arity=-2, flags=FLAGS, since=SINCE, syntax="[REPLICAOF port]", summary="Starts another node."
+)
+def fault_add(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT ADD [REPLICAOF port]
+
+    The port of the new node: in a cluster a primary without slots or a replica, elsewhere a replica.
+    """
+    if argv[2:] and (len(argv) != 4 or argv[2].upper() != b"REPLICAOF"):
+        raise SYNTAX_ERROR
+    return perform(call, argv, "add", parse_port(argv[3]) if argv[2:] else 0)
+
+
+@fault.command(
+    "FAULT FAILOVER",
+    arity=-2,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="[port [FORCE]]",
+    summary="Lets a replica take over, and waits for that.",
+)
+def fault_failover(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT FAILOVER [port [FORCE]]
+
+    OK when the replica is a primary. A cluster needs its port, and all other shapes choose it themselves.
+    """
+    if [word.upper() for word in argv[3:]] not in ([], [b"FORCE"]):
+        raise SYNTAX_ERROR
+    return perform(call, argv, "fail_over", parse_port(argv[2]) if argv[2:] else 0, bool(argv[3:]))
+
+
+@fault.command(
     "FAULT PARTITION",
     arity=-3,
     flags=FLAGS,
     since=SINCE,
-    syntax="port [port ...] [ONEWAY]",
-    summary="Separates nodes from all others in this process.",
+    syntax="port [port ...] [FROM other-port [other-port ...]] [ONEWAY]",
+    summary="Separates nodes from others.",
 )
 def fault_partition(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT PARTITION port [port ...] [ONEWAY]
+    """FAULT PARTITION port [port ...] [FROM port [port ...]] [ONEWAY]
 
-    OK: no data passes between the given nodes and the others; with ONEWAY, data from the others still
-    arrives. Clients still reach all nodes. FAULT HEAL ALL ends the partition. Raises an error, and does
-    nothing, if one of the nodes does not exist.
+    OK: no data passes between the given nodes and those after FROM, by default all others. With ONEWAY, data
+    from the others still arrives. Raises an error, and does nothing, if one of the nodes does not run.
     """
-    ports, one_way = argv[2:], False
-    if ports[-1].upper() == b"ONEWAY":
-        ports, one_way = ports[:-1], True
-    if not ports:
+    words = [word.upper() for word in argv[2:]]
+    one_way = words[-1] == b"ONEWAY"
+    words = words[:-1] if one_way else words
+    at = words.index(b"FROM") if b"FROM" in words else len(words)
+    if at in (0, len(words) - 1):
         raise SYNTAX_ERROR
-    numbers = [parse_port(word) for word in ports]
-    _server_group(call).partition(numbers, one_way=one_way)
-    return OK
+    some, others = list(map(parse_port, words[:at])), list(map(parse_port, words[at + 1 :]))
+    return perform(call, argv, "partition", some, others, one_way)
 
 
 @fault.command(
     "FAULT CLOCK",
-    arity=4,
+    arity=-3,
     flags=FLAGS,
     since=SINCE,
-    syntax="ADVANCE milliseconds",
-    summary="Moves the clock of all nodes in this process forward.",
+    syntax="action=<ADVANCE milliseconds | FREEZE | UNFREEZE>",
+    summary="Moves or stops the clock of all nodes.",
 )
 def fault_clock(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT CLOCK ADVANCE milliseconds
+    """FAULT CLOCK <ADVANCE milliseconds | FREEZE | UNFREEZE>
 
-    Moves the clock of all nodes in this process forward. OK is sent after the nodes have done everything that
-    was due within that time. Raises an error if the clock cannot be moved, or is already being moved.
+    OK, after ADVANCE when the nodes have done everything that was due within that time. Raises an error if
+    the clock cannot be moved, or is already being moved.
     """
-    if argv[2].upper() != b"ADVANCE":
-        raise SYNTAX_ERROR
-    duration_ms = integer_between(argv[3], 0, _MOST_ADVANCED_MS, _BAD_TIME)
-    server_group = _server_group(call)
-    if call.session.deny_blocking:
-        raise _CANNOT_WAIT_FOR_TIME
-    return reply_later(call, argv, lambda done: server_group.advance(duration_ms, done))
-
-
-def _server_group(call: Call) -> ServerGroup:
-    server_group = faults_of(call).server_group
-    if server_group is None:
-        raise _ALONE
-    return server_group
+    action = argv[2].upper()
+    if action == b"ADVANCE" and len(argv) == 4:
+        return perform(call, argv, "advance", integer_between(argv[3], 0, _MOST_ADVANCED_MS, _BAD_TIME))
+    if action in (b"FREEZE", b"UNFREEZE") and len(argv) == 3:
+        return perform(call, argv, "freeze", action == b"FREEZE")
+    raise SYNTAX_ERROR

@@ -10,6 +10,7 @@ from typing import Any
 
 from pyredis_cluster.commands.cluster.container import cluster_node
 from pyredis_cluster.commands.fault.help import HELP
+from pyredis_cluster.commands.fault.performing import perform
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import ADMIN, LOADING, NOSCRIPT, PROTECTED, STALE
 from pyredis_cluster.execution.declarations.group import Group
@@ -248,6 +249,24 @@ def fault_list(call: Call, argv: list[bytes]) -> Reply:
 
 
 @fault.command(
+    "FAULT DROP",
+    arity=3,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="kind=<CLIENT | BUS | REPLICATION | SENTINEL>",
+    summary="Closes all connections of one kind.",
+)
+def fault_drop(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT DROP <CLIENT | BUS | REPLICATION | SENTINEL>
+
+    The number of connections of this server that were closed. CLIENT includes the one that asks.
+    """
+    if argv[2].upper() not in (b"CLIENT", b"BUS", b"REPLICATION", b"SENTINEL"):
+        raise SYNTAX_ERROR
+    return faults_of(call).drop_connections(argv[2].lower().decode())
+
+
+@fault.command(
     "FAULT HEAL",
     arity=-2,
     flags=FLAGS,
@@ -258,12 +277,12 @@ def fault_list(call: Call, argv: list[bytes]) -> Reply:
 def fault_heal(call: Call, argv: list[bytes]) -> Reply:
     """FAULT HEAL [ALL | id ...]
 
-    The number of faults of this node that were ended. ALL ends the faults and pauses of all nodes in this
-    process. Raises an error if an id is not a number. Faults that have already ended do not count.
+    The number of faults of this node that were ended. ALL ends the faults and pauses of all nodes of the
+    deployment. Raises an error if an id is not a number. Faults that have already ended do not count.
     """
     faults = faults_of(call)
-    if len(argv) == 3 and argv[2].upper() == b"ALL" and faults.server_group is not None:
-        return faults.server_group.heal()
+    if len(argv) == 3 and argv[2].upper() == b"ALL" and faults.control is not None:
+        return perform(call, argv, "heal")
     if len(argv) == 2:
         return faults.heal_all()
     numbers = [integer_between(word, 1, _MOST, _BAD_NUMBER) for word in argv[2:]]

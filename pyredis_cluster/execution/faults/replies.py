@@ -20,7 +20,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.cluster import Cluster
-    from pyredis_cluster.execution.interfaces.server_group import Control, ServerGroup
+    from pyredis_cluster.execution.interfaces.control import Control
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 
@@ -205,16 +205,18 @@ class Faults:
     and optionally the `Connection` of the client that asks for it.
     """
 
-    def __init__(self, server: ServerState, wire_fault: Callable[..., Fault]) -> None:
+    def __init__(
+        self, server: ServerState, wire_fault: Callable[..., Fault], drop_connections: Callable[[str], int]
+    ) -> None:
         self._server = server
         self.wire_fault = wire_fault
         self._made = 0
         self.active: dict[int, Fault] = {}
         self._silenced: list[Session] = []
-        self.server_group: ServerGroup | None = None
-        """The other servers of the same process, if there are any."""
+        self.drop_connections = drop_connections
+        """Closes the connections of one kind, and returns their number."""
         self.control: Control | None = None
-        """Resets all servers, waits for them, and so on; None for a server that was started by itself."""
+        """The deployment of this server; None for a server that was started by itself."""
 
     def begin(self, fault: Fault) -> int:
         """Start a fault. Returns its number."""

@@ -11,10 +11,11 @@ import heapq
 import itertools
 import math
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from contextvars import Context
 from typing import Any, TypeVar, TypeVarTuple, Unpack
 
+from pyredis_cluster.deployment.time.movable_loop import Timer, next_long_timer_s
 from pyredis_cluster.testing.simulation.waiting import who_waits
 
 _T = TypeVar("_T")
@@ -22,11 +23,6 @@ _Args = TypeVarTuple("_Args")
 
 _SOON_S = 1e-9
 """Timers that are due within this time of each other fire together."""
-
-_LONG_S = 1.0
-
-Timer = tuple[float, int, _T, float]
-"""A timer: when it is due, its number among all timers, its callback, and when it was set."""
 
 
 class DeadlockError(RuntimeError):
@@ -39,6 +35,8 @@ class DeadlockError(RuntimeError):
 class VirtualLoop(asyncio.BaseEventLoop):
     """An event loop whose `time` begins at 0 and moves only when no callback is left to run."""
 
+    poll_s = 0.002
+    """How often `until` looks at its condition."""
     _ready: deque[asyncio.Handle]
     _stopping: bool
 
@@ -133,18 +131,3 @@ class VirtualLoop(asyncio.BaseEventLoop):
                 self.run_until_complete(asyncio.sleep(0))
         self._timers.clear()
         super().close()
-
-
-def next_long_timer_s(timers: Iterable[Timer[Any]]) -> float:
-    """When the next long timer (set more than a second ahead) is due; infinity if there is none.
-
-    Shorter timers are ignored: they are for the work that servers repeat many times a second.
-    """
-    return min(
-        (
-            when_s
-            for when_s, _, handle, set_s in timers
-            if when_s - set_s > _LONG_S and not handle.cancelled()
-        ),
-        default=math.inf,
-    )

@@ -77,6 +77,8 @@ class ProgramLoop(VirtualLoop):
     start.
     """
 
+    poll_s = 0.05  # Sleeping takes no real time here, but each look does.
+
     def __init__(self, *, seed: int, limit_s: float, unix_time_s: int) -> None:
         super().__init__()
         # Restore asyncio's default handler, which logs uncaught exceptions of callbacks. The base class's
@@ -93,7 +95,7 @@ class ProgramLoop(VirtualLoop):
         self._own_thread_id = threading.get_ident()
         self._next_port = _FIRST_PORT
 
-    # Methods for the clock with which a test moves time, see `pyredis_cluster.testing.clock`
+    # Methods for the clock with which a test moves time, see `pyredis_cluster.deployment.time.clock`
 
     @contextlib.contextmanager
     def moving(self) -> Iterator[None]:

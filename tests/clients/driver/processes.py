@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from pyredis_cluster.testing.ports import PORTS, PortReservation
+from pyredis_cluster.deployment.ports import PORTS, PortReservation
 
 _ATTEMPTS = 200
 

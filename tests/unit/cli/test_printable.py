@@ -9,7 +9,7 @@ from pyredis_cluster.admin.status_drawing import Span
 from pyredis_cluster.cli import status
 from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.terminal import Terminal
-from pyredis_cluster.cli.up.local import Lines
+from pyredis_cluster.cli.up.logs import Lines
 from pyredis_cluster.cli.up.report import complain
 
 TITLE = "\x1b]0;title\x07"

@@ -25,7 +25,7 @@ from pyredis_cluster.cli.web.show import Show
 from pyredis_cluster.cli.web.site import Site
 from pyredis_cluster.cli.web.visit import Visit
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
-from pyredis_cluster.testing.hosted import Hosted
+from pyredis_cluster.testing.servers.hosted import Hosted
 
 pytestmark = pytest.mark.slow
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, virtual_time
+from pyredis_cluster.deployment.surveying import survey_of
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.story import Story
-from pyredis_cluster.testing.hosted import Hosted
-from pyredis_cluster.testing.surveying import survey_of
+from pyredis_cluster.testing.servers.hosted import Hosted
 from tests.support.troubles import NODE_TIMEOUT_MS, SCENARIOS, Scenario, expect, expect_no_failover
 
 pytestmark = pytest.mark.slow

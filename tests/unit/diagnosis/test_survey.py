@@ -10,9 +10,9 @@ from pyredis_cluster.admin.address import address_of
 from pyredis_cluster.admin.link import Credentials, NodeLink
 from pyredis_cluster.admin.observing import Observer
 from pyredis_cluster.admin.surveying import facts_from
+from pyredis_cluster.deployment.surveying import facts_of_member
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.survey import Survey
-from pyredis_cluster.testing.surveying import facts_of_member
 
 
 async def test_a_polled_node_agrees_with_one_in_this_process() -> None:

@@ -10,7 +10,7 @@ import redis
 
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.server.cluster.nodes_file import NodesFile
-from pyredis_cluster.testing.cluster import Cluster
+from pyredis_cluster.testing.servers.cluster import Cluster
 from tests.support.clusters import until
 
 SLOT = 3300

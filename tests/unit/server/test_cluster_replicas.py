@@ -11,7 +11,7 @@ import hiredis
 import pytest
 import pytest_asyncio
 
-from pyredis_cluster.server.groups.local_cluster import LocalCluster
+from pyredis_cluster import Cluster
 from pyredis_cluster.server.net.network import Network
 from tests.support.clusters import LocalNode, until
 
@@ -159,22 +159,9 @@ async def test_what_is_published_in_a_shard_reaches_its_replica(make: NodeFactor
 
 
 @pytest.mark.slow
-async def test_a_local_cluster_with_replicas_forms_at_once(tmp_path: Path) -> None:
-    loop = asyncio.get_running_loop()
-    network = Network(loop)
-    nodes = [LocalNode(tmp_path, network, repl_diskless_sync_delay=0) for _ in range(6)]
-    cluster = LocalCluster([node.server for node in nodes], primaries=2)
-    try:
-        await cluster.start()
-        await cluster.wait_until_ready()
-        ids = [node.server.cluster.my_id for node in nodes]  # type: ignore[union-attr]
-        for at, node in enumerate(nodes[2:]):
-            state = node.cluster.core.state
-            assert state.myself.primary is not None
-            assert state.myself.primary.node_id == ids[at % 2]
-            assert all(len(state.nodes[each].replicas) == 2 for each in ids[:2])
-    finally:
-        for node in nodes:
-            node.stop()
-        await cluster.wait_until_stopped()
-        network.close()
+async def test_replicas_of_a_new_cluster_are_spread_evenly() -> None:
+    async with Cluster(primaries=2, replicas_per_primary=2) as cluster:
+        ids = [node.node_id for node in cluster.primaries]
+        for at, node in enumerate(cluster.replicas):
+            assert node.primary_id == ids[at % 2]
+            assert all(len(node.core.state.nodes[each].replicas) == 2 for each in ids)

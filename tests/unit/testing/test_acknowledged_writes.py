@@ -15,8 +15,8 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.testing import BlockingCluster, ClusterNode
-from pyredis_cluster.testing.node import until
 
 FAILOVERS = int(os.environ.get("PYREDIS_TEST_FAILOVERS", "10"))
 WRITERS = 3

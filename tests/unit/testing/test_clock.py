@@ -15,10 +15,10 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
-from pyredis_cluster.testing.awaitable import AwaitableNode
-from pyredis_cluster.testing.blocking import BlockingNode
+from pyredis_cluster.testing.fixtures.pool import Pool
+from pyredis_cluster.testing.handles.awaitable import AwaitableNode
+from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import LoopThread
-from pyredis_cluster.testing.pool import Pool
 
 DAY_S = 86_400
 
@@ -104,7 +104,7 @@ class TestServer:
             await first
 
     async def test_what_would_take_for_ever_is_an_error(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("pyredis_cluster.testing.clock._MOST_JUMPS", 5)
+        monkeypatch.setattr("pyredis_cluster.deployment.time.clock._MOST_JUMPS", 5)
         async with Server() as server:
 
             def again() -> None:

@@ -14,8 +14,8 @@ import redis
 import redis.asyncio
 
 from pyredis_cluster import Cluster, ClusterCheck, Server
+from pyredis_cluster.deployment.events.request_texts import request_text, shape_of
 from pyredis_cluster.protocol.words import split_words
-from pyredis_cluster.testing.request_texts import request_text, shape_of
 
 pytest_plugins = "pytester"
 

@@ -19,7 +19,7 @@ from redis.retry import Retry
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.server.clients.connection import ClientConnection
-from pyredis_cluster.testing.direct.clients import connect_directly
+from pyredis_cluster.testing.clients.direct import connect_directly
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 from tests.support.wire import RawClient, direct_client

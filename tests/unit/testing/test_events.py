@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
-from pyredis_cluster.testing.events import Timeline
-from pyredis_cluster.testing.node import until
+from pyredis_cluster.deployment.events.timeline import Timeline
+from pyredis_cluster.deployment.waiting import until
 from tests.support.inloop import peer
 
 LIMIT_S = 30

@@ -12,8 +12,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
-from pyredis_cluster.testing.fault_runs.in_process import injecting
-from pyredis_cluster.testing.fault_runs.points import (
+from pyredis_cluster.finders.fault_runs.points import (
     KINDS,
     Fault,
     Moment,
@@ -22,7 +21,8 @@ from pyredis_cluster.testing.fault_runs.points import (
     points_of,
     sample,
 )
-from pyredis_cluster.testing.fault_runs.shard import Shard
+from pyredis_cluster.finders.fault_runs.shard import Shard
+from pyredis_cluster.testing.finding.fault_block import injecting
 
 pytest_plugins = "pytester"
 

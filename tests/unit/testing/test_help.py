@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup
+from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
+from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.testing import (
     AwaitableCluster,
     AwaitableClusterNode,
@@ -21,12 +24,10 @@ from pyredis_cluster.testing import (
     ClusterNode,
     Node,
 )
-from pyredis_cluster.testing.awaitable import AwaitableSlotMigration
-from pyredis_cluster.testing.blocking import BlockingSlotMigration
-from pyredis_cluster.testing.clock import Clock
-from pyredis_cluster.testing.remote_clock import AwaitableClock, BlockingClock
-from pyredis_cluster.testing.server import ServerNode
-from pyredis_cluster.testing.slot_migration import SlotMigration
+from pyredis_cluster.testing.handles.awaitable import AwaitableClock, AwaitableSlotMigration
+from pyredis_cluster.testing.handles.blocking import BlockingClock, BlockingSlotMigration
+from pyredis_cluster.testing.servers.server import ServerNode
+from tests.support.blocking_handles import TARGET, blocking_source
 
 HANDLES = {
     AwaitableClock: Clock,
@@ -58,3 +59,7 @@ def test_every_member_is_described_as_by_the_object_itself(handle: type) -> None
         assert not text.startswith("See "), name
         if hasattr(HANDLES[handle], name) and name not in WITH_OWN_TEXT:
             assert text == inspect.getdoc(inspect.getattr_static(HANDLES[handle], name)), name
+
+
+def test_the_blocking_handles_are_written_from_the_awaitable_ones() -> None:
+    assert ast.dump(ast.parse(TARGET.read_text("utf-8"))) == ast.dump(ast.parse(blocking_source()))

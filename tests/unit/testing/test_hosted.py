@@ -13,10 +13,10 @@ import redis
 from redis.asyncio import RedisCluster
 
 from pyredis_cluster import Cluster, Server
+from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.testing.pool import Pool
-from pyredis_cluster.testing.ports import PortReservation
+from pyredis_cluster.testing.fixtures.pool import Pool
 
 NODE_TIMEOUT_MS = 200
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyredis_cluster.testing.ini import assignments_of, options_of
+from pyredis_cluster.testing.fixtures.ini import assignments_of, options_of
 
 HASH = "#" + "a" * 64
 

@@ -18,8 +18,8 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server as RunningServer
+from pyredis_cluster.testing.fixtures.pool import Pool
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.pool import Pool
 
 pytestmark = pytest.mark.slow
 

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from pyredis_cluster import Cluster, Server
-from pyredis_cluster.testing.blocking import BlockingNode
+from pyredis_cluster.testing.fixtures.pool import Pool
+from pyredis_cluster.testing.handles.blocking import BlockingNode
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.pool import Pool
 
 
 @pytest.fixture(autouse=True)

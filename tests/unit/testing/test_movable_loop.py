@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from pyredis_cluster.testing.movable_loop import MovableClock, MovableLoop
-from pyredis_cluster.testing.node import until
+from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
+from pyredis_cluster.deployment.waiting import until
 
 
 def movable() -> MovableLoop:

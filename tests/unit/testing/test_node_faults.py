@@ -10,7 +10,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server
-from pyredis_cluster.testing.faults import NodeFaults
+from pyredis_cluster.deployment.faults import NodeFaults
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from pyredis_cluster import Server
-from pyredis_cluster.testing.pool import Pool
+from pyredis_cluster.testing.fixtures.pool import Pool
 
 
 class Servers:

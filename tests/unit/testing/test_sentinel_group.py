@@ -12,7 +12,7 @@ import redis
 import redis.asyncio
 
 from pyredis_cluster import SentinelGroup, virtual_time
-from pyredis_cluster.testing.node import until
+from pyredis_cluster.deployment.waiting import until
 
 DOWN_AFTER_MS = 5000
 

@@ -6,7 +6,7 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.testing.node import Node
+from pyredis_cluster.testing.servers.node import Node
 
 
 def digest(node: Node) -> bytes:

@@ -10,9 +10,9 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
+from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.tls.certificates import create_certificates
-from pyredis_cluster.testing.node import until
 
 
 @pytest.mark.redis_server(redis_version="8.6")

@@ -18,9 +18,9 @@ from redis.asyncio import Redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.testing.awaitable import AwaitableNode
+from pyredis_cluster.testing.fixtures.pool import Pool
+from pyredis_cluster.testing.handles.awaitable import AwaitableNode
 from pyredis_cluster.testing.loop_thread import LoopThread
-from pyredis_cluster.testing.pool import Pool
 from pyredis_cluster.testing.simulation.loop import DeadlockError
 
 SEEDS = int(os.environ.get("PYREDIS_TEST_FAILOVERS", "10"))

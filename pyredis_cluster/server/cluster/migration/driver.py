@@ -46,6 +46,8 @@ class MigrationDriver(SlotMigrations):
 
     def __init__(self, server: Server, node: ClusterDriver) -> None:
         self._server = server
+        self.watched: dict[str, Job] = {}
+        """By name, the migrations that a test has started, and asks about even after their end."""
         self._state = server.state
         self._node = node
         self._cluster = node.core.state

@@ -11,7 +11,7 @@ from redis import ResponseError
 
 from pyredis_cluster import Cluster, virtual_time
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.testing.cluster_node import ClusterNode
+from pyredis_cluster.testing.servers.cluster_node import ClusterNode
 from pyredis_cluster.version import directive_for
 from tests.support.inloop import until
 from tests.support.virtual import VirtualPeer

@@ -10,9 +10,10 @@ import pytest
 import redis
 
 from pyredis_cluster import virtual_time
-from pyredis_cluster.testing.cluster import Cluster
-from pyredis_cluster.testing.node import Node, until
-from pyredis_cluster.testing.server import Server
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.testing.servers.cluster import Cluster
+from pyredis_cluster.testing.servers.node import Node
+from pyredis_cluster.testing.servers.server import Server
 from tests.support.inloop import Peer, peer
 from tests.support.wire import ConnectionClosedError
 

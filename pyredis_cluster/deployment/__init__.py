@@ -1,0 +1,1 @@
+"""Servers that start, fail and are reset together: for the fixtures, `up` and `run`."""

@@ -1,0 +1,81 @@
+"""The steps by which the nodes of a new cluster know each other and serve clients as soon as they start."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cluster.initial_config import NewNode
+from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.server.cluster.settings import cluster_settings
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.system import LockedFile
+
+
+def describe(node: LocalNode) -> NewNode:
+    """The addresses of a prepared node, for the nodes.conf of the others."""
+    config = node.server.config
+    settings = cluster_settings(config)
+    return NewNode(
+        client_host([settings.announce_ip] if settings.announce_ip else config.words("bind")),
+        settings.announced_tcp_port,
+        settings.announced_bus_port,
+        settings.announced_tls_port,
+        settings.announce_hostname,
+    )
+
+
+def is_new(node: LocalNode) -> bool:
+    """Whether the nodes.conf of a prepared node is empty. If it cannot be read, the start reports that."""
+    with contextlib.suppress(OSError), _nodes_conf(node) as file:
+        return not file.read()
+    return False
+
+
+def write_nodes_conf(node: LocalNode, text: str) -> None:
+    """Write the nodes.conf of a prepared node. Raises OSError."""
+    with _nodes_conf(node) as file:
+        file.replace(text.encode(), sync=False)
+
+
+def _nodes_conf(node: LocalNode) -> contextlib.closing[LockedFile]:
+    return contextlib.closing(node.server.disk.lock(node.server.config.path("cluster-config-file")))
+
+
+async def start_patiently(node: LocalNode, is_founded: bool) -> None:
+    """Start a node that suspects nobody until `lose_patience`, since the others may be yet to start.
+
+    After a start, primaries wait for news of a failover. In a cluster that has just been founded, they don't.
+    """
+    await node.start()
+    if (driver := node.server.cluster) is not None:
+        driver.settings.suspects_nobody = True
+        if is_founded:
+            driver.settings.writable_delay_ms = 0
+            driver.tick()
+
+
+def lose_patience(node: LocalNode) -> None:
+    """Let the node timeout count from now."""
+    if (driver := node.server.cluster) is not None:
+        driver.settings.suspects_nobody = False
+        node.server.clock_moved()
+
+
+def hasten(node: LocalNode) -> None:
+    """Let a node announce its state to the others now, instead of with the next ping.
+
+    CLUSTER SLOTS shows a replica only when its replication offset is above 0. So a primary adds a PING to the
+    replication stream to raise the offset, and a replica announces its new offset.
+    """
+    driver = node.server.cluster
+    if driver is None:
+        return
+    if not driver.is_replica:
+        replicas = driver.server_state.replicas
+        if replicas and any(not replica.repl_offset for replica in driver.core.state.myself.replicas):
+            replicas.replicate([b"PING"])
+    elif driver.core.state.repl_offset():
+        driver.announce()

@@ -1,0 +1,158 @@
+"""The operations that the command FAULT can ask of a deployment. Nodes are named by their ports."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import hiredis
+
+from pyredis_cluster.deployment.node import LocalNode, Member, stop
+from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.deployment.time.clock import Clock
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
+
+_FAIL_OVER_S = 60.0
+
+
+class Operations:
+    """Has a method for each `Operation`, which returns the reply, or None for OK."""
+
+    def __init__(self, deployment: Deployment[Any]) -> None:
+        self._deployment = deployment
+        self._snapshots: dict[bytes, object] = {}
+        self._starting_all = asyncio.Lock()
+
+    async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
+        """Carry out an operation. Raises CommandError; any other exception is a bug."""
+        try:
+            return await getattr(self, f"_{operation}")(*arguments)
+        except StartError as error:
+            raise CommandError(
+                f"ERR a node cannot be started: {' '.join(str(error).split()) or 'see its log'}"
+            ) from None
+        except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
+            prefix = "cannot migrate: " * (operation == "migrate")
+            raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
+        except (RuntimeError, OSError) as error:
+            raise CommandError(f"ERR {error}") from None
+
+    def _node(self, port: int, *, is_up: bool | None = True) -> Member:
+        """The node on a port, which must be up, be down, or with None either."""
+        for node in self._deployment.nodes:
+            if node.port == port:
+                if is_up not in (None, node.is_up):
+                    raise MissingError(f"the node on port {port} is {'down' if is_up else 'running'}")
+                found: Member = node
+                return found
+        raise MissingError(f"there is no node on port {port} in this deployment")
+
+    async def _kill(self, port: int) -> None:
+        await self._node(port).call(LocalNode.kill)
+
+    async def _stop(self, port: int, save: bool | None) -> None:
+        await self._node(port).call(stop, save)
+
+    async def _start(self, port: int) -> None:
+        await self._node(port, is_up=False).call(LocalNode.start)
+
+    async def _kill_and_start(self, port: int) -> None:
+        await self._kill(port)
+        await self._start(port)
+
+    async def _restart(self, port: int) -> None:
+        await self._node(port, is_up=None).call(LocalNode.restart)
+
+    async def _pause(self, port: int, duration_ms: float) -> None:
+        await self._node(port).call(LocalNode.pause, duration_ms / 1000)
+
+    async def _resume(self, port: int) -> None:
+        await self._node(port).call(LocalNode.resume)
+
+    async def _replace(self, port: int, schedule: Schedule) -> dict[bytes, int]:
+        successor, closed = await self._deployment.replace_node(self._node(port), schedule)
+        return replacement_reply(successor.port, closed)
+
+    async def _add(self, primary_port: int) -> int:
+        node: Member = await self._deployment.add_node(self._node(primary_port) if primary_port else None)
+        return node.port
+
+    async def _remove(self, port: int) -> None:
+        await self._deployment.remove_node(self._node(port, is_up=None))
+
+    async def _fail_over(self, port: int, force: bool) -> None:
+        await self._deployment.fail_over(
+            self._node(port) if port else None, force=force, limit_s=_FAIL_OVER_S
+        )
+
+    async def _partition(self, ports: Sequence[int], other_ports: Sequence[int], one_way: bool) -> None:
+        some = list(map(self._node, ports))
+        others = list(map(self._node, other_ports)) or self._deployment.running
+        await self._deployment.partition(some, [node for node in others if node not in some], one_way=one_way)
+
+    async def _heal(self) -> int:
+        return await self._deployment.heal()
+
+    def _clock(self) -> Clock:
+        if self._deployment.place.clock is None:
+            raise UnsupportedError("with --processes, the time of the nodes cannot be moved")
+        return self._deployment.place.clock
+
+    async def _advance(self, duration_ms: int) -> None:
+        await self._clock().advance(duration_ms / 1000)
+
+    async def _freeze(self, on: bool) -> None:
+        (self._clock().freeze if on else self._clock().unfreeze)()
+
+    async def _reset(self) -> None:
+        async with self._starting_all:
+            timeline = self._deployment.place.timeline
+            if timeline.events and not self._deployment.place.is_kept:
+                timeline.note("all nodes", "are reset")
+            await self._deployment.reset()
+
+    async def _snapshot(self, name: bytes) -> None:
+        self._snapshots[name] = await self._deployment.snapshot()
+
+    async def _restore(self, name: bytes) -> None:
+        if name not in self._snapshots:
+            raise MissingError("there is no snapshot of that name")
+        async with self._starting_all:
+            await self._deployment.restore(self._snapshots[name])
+
+    async def _wait(self, limit_ms: int) -> None:
+        await self._deployment.wait_ready(limit_ms / 1000)
+
+    async def _migrate(self, slots: range, port: int, part: float | None, atomic: bool) -> int:
+        """Move slots, or only `part` of their keys, to the primary on `port`, or with 0 to the next one."""
+        from pyredis_cluster.deployment.cluster.slot_migration import owner_of
+        from pyredis_cluster.deployment.shapes.clustered import Clustered
+
+        cluster = self._deployment
+        if not isinstance(cluster, Clustered):
+            raise MissingError("there is no other primary")
+        primaries = await cluster.primaries()
+        owners = [await owner_of(slot, primaries) for slot in slots]  # Check all before any of them moves.
+        target: Member | None = next((each for each in primaries if each.port == port), None)
+        if port and target is None:
+            raise MissingError(f"no primary runs on port {port}")
+        target = target or await cluster.next_owner(slots[0])
+        if atomic and part is None:
+            await cluster.move_slots(slots, target, atomic=True)
+            return target.port
+        for slot, owner in zip(slots, owners, strict=True):
+            if part is None:
+                await cluster.move_slots([slot], target, atomic=False)
+            elif owner is not target:
+                await cluster.half_migrate(slot, target, part, atomic=atomic)
+            await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
+        return target.port
+
+    async def _events(self) -> list[bytes]:
+        return [str(event).encode() for event in self._deployment.place.timeline.events]

@@ -1,0 +1,1 @@
+"""Empties the data of a node, copies it, and restores it."""

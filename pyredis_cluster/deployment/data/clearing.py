@@ -1,0 +1,55 @@
+"""Undoes what a test has changed on a running server. Each step costs little if there is nothing to undo."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.deployment.local_client import LocalClient
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.server.server import Server
+
+
+def clear(server: Server, settings: Mapping[str, object]) -> None:
+    """Delete all data, and reset the users, the statistics, and the directives to `settings`."""
+    config, state = server.config, server.state
+    settings = {**settings, "replicaof": config.value("replicaof")}  # The server keeps its role.
+    if config.values != settings:
+        for name, value in settings.items():
+            if config.value(name) != value:
+                config.put(name, value)
+    state.users.restore()
+    _delete_data(server)
+    _forget_history(state)
+
+
+def _delete_data(server: Server) -> None:
+    """Delete keys, functions and scripts by commands, which replicas and the AOF get, too."""
+    state = server.state
+    requests: list[Sequence[str | bytes]] = [("SCRIPT", "FLUSH")] if state.scripting is not None else []
+    if server.replication_roles.primary is None:
+        requests += state.modules.clearing_requests()
+        requests.append(("FLUSHALL", "SYNC"))
+        if state.function_libraries:
+            requests.append(("FUNCTION", "FLUSH"))
+    if requests:
+        with LocalClient(server) as client:
+            for request in requests:
+                client.run(*request)
+
+
+def _forget_history(state: ServerState) -> None:
+    state.acl_log.entries.clear()
+    state.reset_statistics()
+    state.slowlog.clear()
+    state.latency.reset()
+    if state.maintenance is not None:
+        state.maintenance.forget_history()
+    if state.hot_keys is not None:
+        state.hot_keys.stop()
+        state.hot_keys = None
+    if state.valkey is not None:
+        state.valkey.large_requests.clear()
+        state.valkey.large_replies.clear()

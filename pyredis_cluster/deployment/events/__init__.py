@@ -1,0 +1,1 @@
+"""What has happened on the nodes, in one list."""

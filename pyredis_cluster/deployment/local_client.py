@@ -1,0 +1,62 @@
+"""A client of a server in the same process, without a connection."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import hiredis
+
+from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
+from pyredis_cluster.execution.interfaces.connection import NoConnection
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.server import Server
+
+
+class LocalClient(NoConnection):
+    """Runs commands in a server of the same process, which treats it like any other client.
+
+    The client has all permissions, even if the default user is restricted. It cannot run commands that block.
+    """
+
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._reader = hiredis.Reader()
+        self._session = session = server.state.open_session(self)
+        session.is_authenticated = True
+        if not session.user.allows_everything:
+            session.user = server.state.users.superuser
+        server.state.users.update(session)
+
+    def ignore_stall(self) -> None:
+        """Run commands even while `Server.stall` keeps all other clients waiting."""
+        self._session.set_gate(GATE_FROZEN, self._server.freezer.is_paused)
+
+    def run(self, *words: str | bytes | int) -> Any:
+        """Run a command and return its reply as hiredis does. Raises `hiredis.ReplyError` for an error reply.
+
+        Raises RuntimeError if there is no reply because the command waits or the server is paused.
+        """
+        session = self._session
+        argv = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+        self._server.state.update_time()
+        session.execute([argv])
+        self._server.state.flush_outboxes()
+        self._reader.feed(b"".join(session.out))
+        session.out.clear()
+        reply = self._reader.gets()
+        if reply is False:
+            raise RuntimeError(f"{words[0]!r} has no reply yet")
+        if isinstance(reply, hiredis.ReplyError):
+            raise reply
+        return reply
+
+    def leave(self) -> None:
+        """Disconnect the client from the server."""
+        self._session.leave()
+
+    def __enter__(self) -> LocalClient:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.leave()

@@ -1,0 +1,344 @@
+"""The handle of one server, which stays valid while the server ends and starts again."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import math
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
+
+from pyredis_cluster.deployment.data.clearing import clear
+from pyredis_cluster.deployment.data.snapshot import Data, put_back, take
+from pyredis_cluster.deployment.events.timeline import Timeline, observe
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.server import real_time
+from pyredis_cluster.server.errors import StartError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.cluster.driver import ClusterDriver
+    from pyredis_cluster.server.server import Server
+
+_T = TypeVar("_T")
+_Args = TypeVarTuple("_Args")
+
+_POLL_S = 0.01
+
+
+class Member(Protocol):
+    """A node of a deployment, wherever it runs: a `LocalNode`, or the stand-in for one in another process.
+
+    So the life cycle touches a node only by passing a function to `call`. For another process, the function
+    must have a name in its module or in `LocalNode`, and `pickle` must take its arguments and result.
+    """
+
+    host: str
+    port: int
+
+    @property
+    def is_up(self) -> bool:
+        """Whether the server is running. A paused server counts as running."""
+
+    @overload
+    async def call(
+        self, function: Callable[[LocalNode, *_Args], Awaitable[_T]], *arguments: *_Args
+    ) -> _T: ...
+    @overload
+    async def call(self, function: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T: ...
+
+    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
+        """Like `call` for a function that changes nothing. None if the node is down, or cannot be asked."""
+
+
+class LocalNode(ABC):
+    """A node in this process. A subclass says how its server is made, and where its files are."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self.host = host
+        self.port = port
+        self._server: Server | None = None
+        self._latest: Server | None = None
+        """The server, also after `kill` and `stop`."""
+        self._is_prepared = False
+        self._is_expected = True
+        """Whether the node is about to start."""
+        self._settings: Mapping[str, object] = {}
+        """The directives to which `clear` returns."""
+        self._timeline: Timeline | None = None
+        self._restarting: asyncio.Task[None] | None = None
+
+    def __repr__(self) -> str:
+        return f"<Node {self.address}{'' if self.is_up else ' (down)'}>"
+
+    @abstractmethod
+    def _new_server(self) -> Server:
+        """Create a server from the node's files, and set `_settings`."""
+
+    @abstractmethod
+    def _delete_files(self, *, only_snapshot: bool) -> None:
+        """Delete the RDB file of the running server, or all files of the one that has ended."""
+
+    def _started(self) -> None:  # noqa: B027
+        """Called when the server accepts clients."""
+
+    def _explain_start(self) -> str:
+        """The text of a StartError."""
+        return ""
+
+    def _before_kill(self) -> None:  # noqa: B027
+        """Called before a running server is killed."""
+
+    def _hurry(self, on: bool) -> None:  # noqa: B027
+        """Look at the other nodes more often than Redis does, or as often again."""
+
+    @overload
+    async def call(
+        self, function: Callable[[LocalNode, *_Args], Awaitable[_T]], *arguments: *_Args
+    ) -> _T: ...
+    @overload
+    async def call(self, function: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T: ...
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:  # type: ignore[misc]
+        """Return what `function(self, *arguments)` returns, after awaiting that if necessary."""
+        result = function(self, *arguments)
+        return await result if inspect.iscoroutine(result) else result
+
+    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
+        """Return `function(self)`, or None if the node is down."""
+        return function(self) if self.is_up else None
+
+    @property
+    def address(self) -> str:
+        """The address for clients, as `host:port`."""
+        return f"{self.host}:{self.port}"
+
+    @property
+    def is_up(self) -> bool:
+        """Whether the server is running. A paused server counts as running."""
+        return self._server is not None and not self._server.stopped.is_set()
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether the server is paused, by `pause` or by DEBUG SLEEP."""
+        return self.is_up and self.server.freezer.is_paused
+
+    @property
+    def is_replica(self) -> bool:
+        """Whether the server sees itself as a replica; False while it is down."""
+        if not self.is_up:
+            return False
+        cluster = self.server.cluster
+        return cluster.is_replica if cluster else self.server.replication_roles.primary is not None
+
+    @property
+    def server(self) -> Server:
+        """The running server object. Raises RuntimeError if the server is down."""
+        if self._server is None:
+            raise RuntimeError(f"the server on {self.address} is not running")
+        return self._server
+
+    @property
+    def faults(self) -> NodeFaults:
+        """An object that injects faults into this server. Raises RuntimeError if the server is down.
+
+        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
+        """
+        return NodeFaults(self.server)
+
+    def report_to(self, timeline: Timeline | None) -> None:
+        """From now on, add the events of this node to `timeline`; with None, report them nowhere."""
+        self._timeline = timeline
+        if self._server is not None:
+            self._server.state.observer = None
+            if timeline is not None:
+                observe(self._server, timeline, self.address)
+
+    def _note(self, what: str) -> None:
+        if self._timeline is not None:
+            self._timeline.note(self.address, what)
+
+    @final
+    def prepare(self) -> Server:
+        """Create the server object, which `start` then starts.
+
+        Raises RuntimeError if the server already runs, and ValueError for directives that are refused.
+        """
+        if self.is_up:
+            raise RuntimeError(f"the server on {self.address} is running")
+        server = self._server = self._latest = self._new_server()
+        self._stay_down()
+        self._is_prepared = True
+        server.shows_logo = server.config.flag("always-show-logo")
+        server.stopping.start_again = self._start_after
+        server.stopping.on_stop.append(lambda: self._note("is stopped"))
+        self.report_to(self._timeline)
+        return server
+
+    @final
+    async def start(self) -> None:
+        """Start the server with the files on its disk, and wait until it accepts clients.
+
+        Raises StartError if it cannot start (`log` then says why), and RuntimeError if it already runs.
+        """
+        if not (self._is_prepared and self.is_up):
+            self.prepare()
+            self._note("starts")
+        self._is_prepared = False
+        try:
+            await self.server.start()
+        except StartError as error:
+            raise StartError(self._explain_start() or str(error)) from None
+        self._started()
+
+    def _start_after(self, delay_s: float) -> None:
+        """Start the server again after DEBUG RESTART. If that fails, it stays down, and its log says why."""
+
+        async def start() -> None:
+            await real_time.sleep(delay_s)
+            self._restarting = None
+            with contextlib.suppress(StartError):
+                await self.start()
+
+        self._restarting, self._is_expected = asyncio.ensure_future(start()), True
+
+    def _stay_down(self) -> None:
+        self._is_expected = False
+        if self._restarting is not None:
+            self._restarting.cancel()
+            self._restarting = None
+
+    @final
+    def kill(self) -> None:
+        """End the server at once, as `kill -9` does: it saves nothing and tells no other node."""
+        self._stay_down()
+        if self.is_up:
+            self._before_kill()
+            self.server.stopping.kill()
+            self._note("is killed")
+        self._server = None
+
+    @final
+    def stop(self, *, save: bool | None = None) -> None:
+        """End the server as SHUTDOWN NOW does.
+
+        It saves its data if it has save points. `save` overrides that: True saves, False does not.
+        """
+        self._stay_down()
+        if self.is_up:
+            self.server.shutdown(save=save, now=True, force=True)
+        self._server = None
+
+    @final
+    async def restart(self) -> None:
+        """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
+        self.stop()
+        await self.start()
+
+    @final
+    def forget(self) -> None:
+        """Kill the server and delete its files, so that its next start is like the first one."""
+        self.kill()
+        self._delete_files(only_snapshot=False)
+        self._is_expected = True
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the server is down, and is not about to start."""
+        return not (self.is_up or self._is_expected)
+
+    async def wait_until_ended(self) -> int:
+        """Wait until `has_ended`. Returns the exit code of the server."""
+        while not self.has_ended:
+            await (self.server.stopped.wait() if self.is_up else real_time.sleep(_POLL_S))
+        return self._latest.stopping.exit_code if self._latest is not None else 0
+
+    @final
+    def pause(self, seconds: float = math.inf) -> None:
+        """Suspend the server as SIGSTOP does, for some seconds or until `resume`. Connections stay open.
+
+        Raises RuntimeError if the server is down.
+        """
+        self.server.freeze(seconds * 1000)
+        self._note("pauses" if math.isinf(seconds) else f"pauses for {seconds:g} s")
+
+    @final
+    def resume(self) -> None:
+        """End a pause. Raises RuntimeError if the server is down."""
+        if self.is_paused:
+            self._note("resumes")
+        self.server.freezer.thaw()
+
+    @final
+    def end_faults(self) -> int:
+        """End all faults and the pause of the running server. Returns the number of faults."""
+        faults = self.server.state.faults
+        count = faults.heal_all() if faults is not None else 0
+        self.resume()
+        return count
+
+    @final
+    def hurry(self, on: bool) -> None:
+        """Let a sentinel of a test notice changes sooner while the test waits for them."""
+        self._hurry(on)
+
+    @final
+    def run(self, *words: str | bytes | int) -> Any:
+        """Run a command inside the server and return its reply as hiredis does, with bytes for strings.
+
+        This needs no connection, and does not follow redirections. Raises `hiredis.ReplyError` for an error
+        reply, and RuntimeError for a command that has to wait, or if the server is down.
+        """
+        with LocalClient(self.server) as client:
+            return client.run(*words)
+
+    @final
+    def snapshot(self) -> Data:
+        """Copy all keys with their remaining time to live. Pass the result to `restore`. O(data).
+
+        Raises RuntimeError if the server is down.
+        """
+        return take(self.server)
+
+    @final
+    def restore(self, snapshot: Data) -> None:
+        """Replace all data with that of a snapshot, which may come from another server. O(data).
+
+        Keys get the remaining time to live that they had when the snapshot was taken. Replicas get the data,
+        too. Raises RuntimeError if the server is a replica, is down, or has fewer databases than the snapshot
+        needs.
+        """
+        put_back(self.server, snapshot)
+
+    @final
+    def clear(self) -> None:
+        """Delete all data and faults, and reset the configuration, the users and the statistics.
+
+        Clients stay connected, unless a user other than `default` has changed. Raises RuntimeError if the
+        server is down.
+        """
+        self.end_faults()
+        if not self.server.config.is_sentinel:
+            clear(self.server, self._settings)
+            self._delete_files(only_snapshot=True)
+
+
+def driver_of(node: LocalNode) -> ClusterDriver:
+    """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
+    if not node.is_up:
+        raise RuntimeError(f"the server on {node.address} is not running")
+    server = node.server
+    assert server.cluster is not None
+    server.state.update_time()
+    return server.cluster
+
+
+def stop(node: LocalNode, save: bool | None) -> None:
+    """`LocalNode.stop`, in the form that `call` takes."""
+    node.stop(save=save)
+
+
+def is_replica(node: LocalNode) -> bool:
+    """`LocalNode.is_replica`, in the form that `call` takes."""
+    return node.is_replica

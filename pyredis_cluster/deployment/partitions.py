@@ -1,0 +1,46 @@
+"""Separates nodes from each other. Clients still reach all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from pyredis_cluster.deployment.node import LocalNode, Member
+from pyredis_cluster.execution.faults.wire import WireTrouble
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
+
+_BETWEEN_SERVERS: Final = frozenset((BUS, REPLICATION, SENTINEL))
+_MAY_NOT_FAIL: Final = CommandError("ERR not all of these nodes may have faults")
+
+
+async def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:
+    """Block the connections between two sets of nodes; with `one_way`, only data from `some` to `others`.
+
+    Raises CommandError, without any change, if faults are disabled on a node.
+    """
+    if False in [await node.look(_may_fail) for node in (*some, *others)]:
+        raise _MAY_NOT_FAIL
+    for one in some:
+        for other in others:
+            await _block(one, other, blocks_in=not one_way, blocks_out=True)
+            await _block(other, one, blocks_in=True, blocks_out=not one_way)
+
+
+def _may_fail(node: LocalNode) -> bool:
+    return node.server.state.faults is not None
+
+
+async def _block(node: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
+    """Block what a running node receives or sends on the connections that it opens to `peer`."""
+    if node.is_up:
+        address = peer.host, peer.port
+        trouble = WireTrouble(
+            wires=_BETWEEN_SERVERS, peer=address, blocks_in=blocks_in, blocks_out=blocks_out
+        )
+        await node.call(_begin, trouble)
+
+
+def _begin(node: LocalNode, trouble: WireTrouble) -> None:
+    if (faults := node.server.state.faults) is not None:
+        faults.begin(faults.wire_fault(trouble))

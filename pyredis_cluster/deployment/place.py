@@ -1,0 +1,46 @@
+"""Where the nodes of a deployment run: in a test's process, in that of `up`, or each in its own."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from pyredis_cluster.deployment.node import Member
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from pyredis_cluster.deployment.events.timeline import Timeline
+    from pyredis_cluster.deployment.time.clock import Clock
+    from pyredis_cluster.deployment.time.movable_loop import MovableLoop
+
+MemberT = TypeVar("MemberT", bound=Member)
+
+
+class Place(ABC, Generic[MemberT]):
+    """What the life cycle needs beside its nodes."""
+
+    timeline: Timeline
+    random: Random
+    clock: Clock | None = None
+    """None if the time of the nodes cannot be moved."""
+    movable: MovableLoop | None = None
+    """The loop behind `clock`, if a reset can set its time back."""
+    is_local = True
+    """Whether the nodes run in this process."""
+    is_kept = False
+    """Whether the nodes and their files outlive the deployment. Then none is deleted, added or removed."""
+    start_limit_s = 60.0
+    """How long nodes may take to get ready when they have loaded their data."""
+
+    @abstractmethod
+    def new_node(self) -> MemberT:
+        """Another server on a free port, which is not started yet."""
+
+    @abstractmethod
+    async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
+        """Await `start()`, which starts all nodes, and explain its failure."""
+
+    def write_files(self) -> None:
+        """Called before all nodes start, to write the files that they lack."""

@@ -1,0 +1,1 @@
+"""Nodes that have a process of their own each."""

@@ -1,0 +1,127 @@
+"""The stand-in for a node that has a process of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import signal
+import sys
+from collections.abc import Callable
+from typing import IO, Any, Final, NamedTuple, TypeVar
+
+from pyredis_cluster.deployment.node import LocalNode, stop
+from pyredis_cluster.deployment.processes.channel import Channel
+
+_T = TypeVar("_T")
+
+_PATIENCE_S: Final = 2.0
+"""A process that does not answer `look` within this time counts as paused."""
+
+
+class Launched(NamedTuple):
+    """A running process. `requests` is its standard input and `answers` its standard output.
+
+    `wait` blocks until the process ends and returns its exit code, which is negative for a signal.
+    """
+
+    pid: int
+    requests: IO[bytes]
+    answers: IO[bytes]
+    wait: Callable[[], int]
+    kill: Callable[[], None]
+
+
+class ProcessNode:
+    """A `Member` whose process lives as long as its server does. `launch` starts one for each start.
+
+    The process must have a `Channel` on its standard streams, whose subject is a `LocalNode`. `subject` is
+    that of this end. When a process has ended, `ended` gets this node, and whether `kill` was the cause.
+    """
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        host: str,
+        port: int,
+        launch: Callable[[], Launched],
+        subject: object,
+        ended: Callable[[ProcessNode, bool], None],
+    ) -> None:
+        self._loop = loop
+        self.host = host
+        self.port = port
+        self._launch = launch
+        self._subject = subject
+        self._ended = ended
+        self._is_killed = False
+        self.exit_code = 0
+        """Of the last process that has ended; negative for a signal."""
+        self._begin()
+
+    def _begin(self) -> None:
+        process = self._process = self._launch()
+        self._is_killed = False
+
+        def closed() -> str:
+            self.exit_code = process.wait()
+            return f"Node {self.host}:{self.port} has ended: {self.end_text}."
+
+        self._channel = Channel(self._loop, process.answers, process.requests, self._subject, closed)
+        self._channel.ended.add_done_callback(lambda _: self._ended(self, self._is_killed))
+
+    @property
+    def pid(self) -> int:
+        """The id of the latest process."""
+        return self._process.pid
+
+    @property
+    def is_up(self) -> bool:
+        """Whether the process runs."""
+        return not self._channel.ended.done()
+
+    @property
+    def end_text(self) -> str:
+        """How the process ended, for messages: `exit code 1` or `signal 9`."""
+        return f"signal {-self.exit_code}" if self.exit_code < 0 else f"exit code {self.exit_code}"
+
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        """Call a function in the node's process. One that a signal has stopped goes on for that."""
+        if function is LocalNode.kill:
+            self.kill()
+            return await self._until_down()
+        if not self.is_up and function in (LocalNode.start, LocalNode.restart, LocalNode.forget):
+            self._begin()
+        elif self.is_up and sys.platform != "win32":
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, signal.SIGCONT)
+        result = await self._channel.call(function, *arguments)
+        return await self._until_down() if function is stop else result
+
+    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
+        """Call a function that changes nothing. None if the node is down, or does not answer soon."""
+        with contextlib.suppress(TimeoutError, RuntimeError):
+            async with asyncio.timeout(_PATIENCE_S):
+                result: _T | None = await self._channel.call(LocalNode.look, function)
+                return result
+        return None
+
+    def kill(self) -> None:
+        """Kill the process if it runs."""
+        if self.is_up:
+            self._is_killed = True
+            with contextlib.suppress(ProcessLookupError):
+                self._process.kill()
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the process has ended."""
+        return not self.is_up
+
+    async def wait_until_ended(self) -> int:
+        """Wait until the process has ended. Returns its exit code."""
+        await self._until_down()
+        return self.exit_code
+
+    async def _until_down(self) -> None:
+        await asyncio.shield(self._channel.ended)

@@ -1,0 +1,199 @@
+"""One server, and the life cycle that all shapes share."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Any, Final, Generic
+
+from pyredis_cluster.deployment.cluster.membership import replace_standalone
+from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
+from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.partitions import cut
+from pyredis_cluster.deployment.place import MemberT, Place
+from pyredis_cluster.deployment.readiness import State, are_caught_up, is_ready, states_of
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.server.errors import StartError, UnsupportedError
+
+_CAUGHT_UP_S: Final = 60.0
+
+
+class Deployment(Generic[MemberT]):
+    """Nodes that start, fail and are reset together. This class is one server; subclasses have more.
+
+    A method that waits raises TimeoutError, and one that needs a node which is down raises RuntimeError.
+    """
+
+    def __init__(self, place: Place[MemberT], nodes: Sequence[MemberT]) -> None:
+        self.place = place
+        self.nodes = list(nodes)
+        """All nodes, also those that are down."""
+        self.has_ended = False
+        """Set by the owner when it ends the nodes."""
+        self._first_nodes = list(nodes)
+
+    @property
+    def running(self) -> list[MemberT]:
+        """The nodes that are up."""
+        return [node for node in self.nodes if node.is_up]
+
+    async def _each(
+        self, nodes: Iterable[MemberT], function: Callable[..., Any], *arguments: object
+    ) -> list[Any]:
+        """Call a function on these nodes, at the same time if they have their own processes."""
+        if self.place.is_local:
+            return [await node.call(function, *arguments) for node in nodes]
+        return await asyncio.gather(*[node.call(function, *arguments) for node in nodes])
+
+    async def start(self) -> None:
+        """Start all nodes, and wait until they serve clients. Raises StartError."""
+        await self._start_all(self._launch, forget=False)
+
+    async def _start_all(self, launch: Callable[[], Any], *, forget: bool) -> None:
+        async def start() -> None:
+            if forget:
+                await self._each(self.nodes, LocalNode.forget)
+            self.place.write_files()
+            await launch()
+
+        await self.place.supervise(start)
+
+    async def _launch(self) -> None:
+        await self._each(self.nodes, LocalNode.start)
+
+    async def _until_started(
+        self, holds: Callable[[Sequence[State]], bool], nodes: Sequence[MemberT], limit_s: float = 0
+    ) -> None:
+        async def look() -> bool:
+            if ended := [node for node in nodes if not node.is_up]:
+                raise StartError(f"Node {ended[0].host}:{ended[0].port} has ended.")
+            states = await states_of(nodes)
+            return len(states) == len(nodes) and holds(states)
+
+        await until(look, limit_s or self.place.start_limit_s, "the nodes have started")
+
+    async def is_ready(self) -> bool:
+        """Whether the running nodes agree on their roles, serve all keys, and are in sync."""
+        return is_ready(await states_of(self.nodes))
+
+    async def wait_ready(self, limit_s: float) -> None:
+        """Wait until `is_ready`. The TimeoutError names the obstacles."""
+        try:
+            await self._wait_ready(limit_s)
+        except TimeoutError as error:
+            # Imported here, because only tests that fail need it.
+            from pyredis_cluster.deployment.surveying import obstacles_of
+
+            raise TimeoutError(" ".join([f"{error}.", *await obstacles_of(self.nodes)])) from None
+
+    async def _wait_ready(self, limit_s: float) -> None:
+        await until(self.is_ready, limit_s, "the nodes are ready")
+
+    async def _catch_up(self) -> None:
+        async def holds() -> bool:
+            return are_caught_up(await states_of(self.nodes))
+
+        if len(self.nodes) > 1:
+            await until(holds, _CAUGHT_UP_S, "the replicas have caught up")
+
+    async def heal(self) -> int:
+        """End all faults, partitions and pauses. Returns the number of faults."""
+        return sum(await self._each(self.running, LocalNode.end_faults))
+
+    async def partition(
+        self, some: Collection[MemberT], others: Collection[MemberT], *, one_way: bool
+    ) -> None:
+        """Hold back all data between two groups of nodes, or only from `some` to `others`."""
+        await cut(some, others, one_way=one_way)
+
+    async def reset(self) -> None:
+        """Return to the state after the start. Raises StartError.
+
+        Clients stay connected if `clear` succeeds. Otherwise all nodes are started again without files.
+        """
+        self._require_own("are not reset, because that would delete the data that it keeps")
+        if not await self.clear():
+            await self._take_nodes(self._first_nodes)
+            await self._start_all(self._launch_as_at_first, forget=True)
+            self.place.timeline.begin()
+
+    async def _launch_as_at_first(self) -> None:
+        if self.place.movable is not None:
+            self.place.movable.set_back()
+        await self._launch()
+
+    async def clear(self) -> bool:
+        """Heal the nodes, and empty them if that makes them as they were at first. Returns whether it did.
+
+        For one server in this process, this never waits.
+        """
+        await self.heal()
+        movable = self.place.movable
+        if self.nodes != self._first_nodes or (movable is not None and movable.was_moved):
+            return False
+        states = await states_of(self.nodes)
+        if len(states) < len(self.nodes) or any(each.is_changed for each in states):
+            return False
+        if not self._have_first_roles(states):
+            return False
+        await self._each(self.nodes, LocalNode.clear)
+        await self._catch_up()
+        self.place.timeline.begin()
+        return True
+
+    def _have_first_roles(self, states: Sequence[State]) -> bool:
+        return states[0].primary is None
+
+    async def _take_nodes(self, nodes: Sequence[MemberT]) -> None:
+        """Make these the nodes of the deployment, and kill all others."""
+        await self._each([node for node in self.running if node not in nodes], LocalNode.kill)
+        self.nodes = list(nodes)
+
+    def _require_own(self, refusal: str) -> None:
+        if self.place.is_kept:
+            raise UnsupportedError(f"nodes with --dir {refusal}")
+
+    async def primary(self) -> MemberT:
+        """The node that takes writes. Raises MissingError if there is none."""
+        return self.nodes[0]
+
+    async def snapshot(self) -> Data | ClusterSnapshot:
+        """Copy all keys with their remaining time to live. O(data)."""
+        return await (await self.primary()).call(LocalNode.snapshot)
+
+    async def restore(self, snapshot: Any) -> None:
+        """Return to the data of a snapshot, and wait until the replicas have it. O(data)."""
+        await (await self.primary()).call(LocalNode.restore, snapshot)
+        await self._catch_up()
+
+    async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
+        """Replace a node as a hosted service does. Returns its successor, and how many clients it closed."""
+        return node, await node.call(replace_standalone, schedule)
+
+    async def add_node(self, primary: MemberT | None = None) -> MemberT:
+        """Start another node, as a replica of `primary` if that is given. Raises StartError."""
+        raise UnsupportedError("a single server gets no other nodes: start it with a replica")
+
+    async def _start_new_node(self) -> MemberT:
+        self._require_own("cannot be added or replaced, because it remembers the ports of the nodes")
+        node = self.place.new_node()
+        self.nodes.append(node)
+        try:
+            await node.call(LocalNode.start)
+        except StartError:
+            self.nodes.remove(node)
+            raise
+        return node
+
+    async def remove_node(self, node: MemberT) -> None:
+        """Kill a node that holds no data of its own, and let the others forget it."""
+        raise UnsupportedError("the only server cannot be removed")
+
+    async def _drop(self, node: MemberT) -> None:
+        self._require_own("cannot be removed, because it remembers the ports of the nodes")
+        await self._take_nodes([each for each in self.nodes if each is not node])
+
+    async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
+        """Let a replica take over from its primary, and wait for that."""
+        raise UnsupportedError("a single server has no replica that could take over")

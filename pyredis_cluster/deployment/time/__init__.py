@@ -1,0 +1,1 @@
+"""The clock of nodes in this process, which a test can move."""

@@ -1,0 +1,286 @@
+"""The event loop of a test as its servers see it, with a time that the test can move.
+
+Servers take their time and their timers from the event loop. `MovableLoop` provides both, and passes
+everything else on to the loop that really runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import heapq
+import itertools
+import math
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextvars import Context
+from functools import partial
+from typing import Any, Final, TypeVar, TypeVarTuple, Unpack, cast
+
+from pyredis_cluster.server import real_time
+
+_T = TypeVar("_T")
+_Args = TypeVarTuple("_Args")
+
+_TURNS_TO_HEAR: Final = 6
+"""The number of event loop iterations that one round trip (request and reply) over a socket takes."""
+
+_MOST_CANCELLED: Final = 1000
+_LONG_S = 1.0
+
+Timer = tuple[float, int, _T, float]
+"""A timer: when it is due, its number among all timers, its callback, and when it was set."""
+
+
+def next_long_timer_s(timers: Iterable[Timer[Any]]) -> float:
+    """When the next long timer (set more than a second ahead) is due; infinity if there is none.
+
+    Shorter timers are ignored: they are for the work that servers repeat many times a second.
+    """
+    return min(
+        (
+            when_s
+            for when_s, _, handle, set_s in timers
+            if when_s - set_s > _LONG_S and not handle.cancelled()
+        ),
+        default=math.inf,
+    )
+
+
+class _Handle:
+    """What `asyncio.TimerHandle` is, with a public way to run it."""
+
+    __slots__ = ("_callback", "_loop", "_when_s")
+
+    def __init__(self, loop: MovableLoop, when_s: float, callback: Callable[[], object]) -> None:
+        self._loop, self._when_s = loop, when_s
+        self._callback: Callable[[], object] | None = callback
+
+    def when(self) -> float:
+        return self._when_s
+
+    def cancelled(self) -> bool:
+        return self._callback is None
+
+    def cancel(self) -> None:
+        if self._callback is not None:
+            self._callback = None
+            self._loop.count_cancelled()
+
+    def run(self) -> None:
+        try:
+            if self._callback is not None:
+                self._callback()
+        except Exception as error:
+            self._loop.call_exception_handler({"message": "Exception in a timer", "exception": error})
+
+
+class MovableLoop:
+    """An `asyncio.AbstractEventLoop` for servers.
+
+    Its time is the real time plus an offset, or stands still.
+    """
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self.call_soon = loop.call_soon
+        self._offset_s = 0.0
+        self._offset_ns = 0
+        self._standing_s: float | None = None
+        self._begin_ns = self._data_begin_ns = 0
+        """The Unix times that correspond to loop time 0. Used only while the clock is stopped."""
+        self._timers: list[Timer[_Handle]] = []
+        self._numbers = itertools.count()
+        self._cancelled_count = 0
+        self._wakeup: real_time.Cancellable | None = None
+        self._wakeup_s = math.inf
+        self._is_moving = False
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._loop, name)
+
+    # Methods that servers call
+
+    def time(self) -> float:
+        """The time of the servers, in seconds since an arbitrary moment."""
+        standing_s = self._standing_s
+        return real_time.monotonic() + self._offset_s if standing_s is None else standing_s
+
+    def unix_ns(self) -> int:
+        """The time of the servers, in nanoseconds since 1970."""
+        if self._standing_s is not None:
+            return self._begin_ns + int(self._standing_s * 1e9)
+        return real_time.unix_ns() + int(self._offset_s * 1e9)
+
+    def data_unix_ns(self) -> int:
+        """The time for expiry and TIME. Unlike `unix_ns`, it follows freezegun and time-machine."""
+        if self._standing_s is not None:
+            return self._data_begin_ns + int(self._standing_s * 1e9)
+        try:
+            return time.time_ns() + self._offset_ns
+        except IndexError:  # The test's thread is just ending a freeze of freezegun.
+            return real_time.unix_ns() + self._offset_ns
+
+    def call_later(
+        self,
+        delay: float,
+        callback: Callable[[Unpack[_Args]], object],
+        *args: *_Args,
+        context: Context | None = None,
+    ) -> asyncio.TimerHandle:
+        """Call `callback` after `delay` seconds of the servers' time."""
+        return self.call_at(self.time() + delay, callback, *args, context=context)
+
+    def call_at(
+        self,
+        when: float,
+        callback: Callable[[Unpack[_Args]], object],
+        *args: *_Args,
+        context: Context | None = None,
+    ) -> asyncio.TimerHandle:
+        """Call `callback` when the servers' time reaches `when`."""
+        call = partial(callback, *args)
+        handle = _Handle(self, when, call if context is None else partial(context.run, call))
+        heapq.heappush(self._timers, (when, next(self._numbers), handle, self.time()))
+        if when < self._wakeup_s:
+            self._wake_when_due()
+        return cast(asyncio.TimerHandle, handle)
+
+    def count_cancelled(self) -> None:
+        """Note that a timer was cancelled.
+
+        Cancelled timers are removed when there are many. Otherwise those set for a distant time would fill
+        the memory.
+        """
+        self._cancelled_count += 1
+        if self._cancelled_count > max(_MOST_CANCELLED, len(self._timers) // 2):
+            self._cancelled_count = 0
+            self._timers = [timer for timer in self._timers if not timer[2].cancelled()]
+            heapq.heapify(self._timers)
+
+    def _next_due_s(self) -> float:
+        timers = self._timers
+        while timers and timers[0][2].cancelled():
+            heapq.heappop(timers)
+        return timers[0][0] if timers else math.inf
+
+    def _wake_when_due(self) -> None:
+        """Ask the running loop to call back when the next timer is due, if time does not stand still."""
+        due_s, now_s = self._next_due_s(), self.time()
+        if self._standing_s is not None and due_s > now_s:
+            due_s = math.inf
+        if self._wakeup is not None:
+            self._wakeup.cancel()
+            self._wakeup = None
+        self._wakeup_s = due_s
+        if due_s < math.inf:
+            self._wakeup = real_time.call_later(self._loop, max(due_s - now_s, 0), self._wake)
+
+    def _wake(self) -> None:
+        self._wakeup_s = math.inf
+        try:
+            self._fire(self.time())
+        finally:
+            self._wake_when_due()
+
+    def _fire(self, end_s: float) -> None:
+        """Run the timers that are due until `end_s`, but not new timers that their callbacks set."""
+        due: list[Timer[_Handle]] = []
+        while self._next_due_s() <= end_s:
+            due.append(heapq.heappop(self._timers))
+        for when_s, _, handle, _ in due:
+            if self._standing_s is not None:
+                self._standing_s = max(self._standing_s, when_s)
+            handle.run()
+
+    # Methods that the class `Clock` calls when a test moves time
+
+    @property
+    def for_servers(self) -> asyncio.AbstractEventLoop:
+        """This object, cast to `asyncio.AbstractEventLoop` so that it can be passed to a server."""
+        return cast(asyncio.AbstractEventLoop, self)
+
+    @property
+    def was_moved(self) -> bool:
+        """Whether the servers' time differs from that of the running loop."""
+        return self._standing_s is not None or self._offset_s != 0
+
+    def stand_still(self) -> None:
+        """Stop the clock until `go_on`. Raises RuntimeError while the clock is being advanced."""
+        self._check_unmoved()
+        if self._standing_s is None:
+            now_s = self.time()
+            self._begin_ns = self.unix_ns() - int(now_s * 1e9)
+            self._data_begin_ns = self.data_unix_ns() - int(now_s * 1e9)
+            self._standing_s = now_s
+            self._wake_when_due()
+
+    def go_on(self) -> None:
+        """Restart the clock after `stand_still`. Raises RuntimeError while the clock is being advanced."""
+        self._check_unmoved()
+        if self._standing_s is not None:
+            self._offset_ns = self.data_unix_ns() - time.time_ns()
+            self._offset_s = self._standing_s - real_time.monotonic()
+            self._standing_s = None
+            self._wake_when_due()
+
+    def set_back(self) -> None:
+        """Set the servers' time back to that of the running loop. Call this only while no server runs."""
+        self._timers.clear()
+        self._offset_s, self._offset_ns, self._standing_s = 0.0, 0, None
+        self._wake_when_due()
+
+    @contextlib.contextmanager
+    def moving(self) -> Iterator[None]:
+        """A context in which only `pass_until` and `jump` move time.
+
+        Raises RuntimeError inside another such context.
+        """
+        self._check_unmoved()
+        was_standing = self._standing_s is not None
+        self.stand_still()
+        self._is_moving = True
+        try:
+            yield
+        finally:
+            self._is_moving = False
+            if not was_standing:
+                self.go_on()
+
+    def _check_unmoved(self) -> None:
+        if self._is_moving:
+            raise RuntimeError("time is being moved already")
+
+    async def pass_until(self, end_s: float) -> None:
+        """Run all timers that are due until `end_s`, in order, and deliver messages in between.
+
+        Even timers that are close together fire separately. Otherwise sentinels could all ask for votes
+        before any has heard the others, and none would be elected.
+        """
+        await self._settle()
+        while (due_s := self._next_due_s()) <= end_s:
+            self._fire(max(due_s, self.time()))
+            await self._settle()
+        self._standing_s = max(self.time(), end_s)
+
+    def next_long_timer_s(self) -> float:
+        """When the next long timer (set more than a second ahead) is due; infinity if there is none."""
+        return next_long_timer_s(self._timers)
+
+    def jump(self, to_s: float) -> None:
+        """Set the time forward to `to_s`. The next `pass_until` runs the timers that are due by then."""
+        self._standing_s = to_s
+
+    async def _settle(self) -> None:
+        for _ in range(_TURNS_TO_HEAR):
+            await asyncio.sleep(0)
+
+
+class MovableClock:
+    """The clock of servers in a `MovableLoop`. A test can move `unix_ns`; `monotonic_ns` is real time."""
+
+    monotonic_ns = staticmethod(real_time.perf_counter_ns)
+
+    def __init__(self, loop: MovableLoop) -> None:
+        self.unix_ns = loop.unix_ns
+        self.data_unix_ns = loop.data_unix_ns

@@ -1,0 +1,48 @@
+"""Waits for a condition of nodes, which have no event that could be awaited."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Final, TypeVar
+
+from pyredis_cluster.server import real_time
+
+_T = TypeVar("_T")
+
+_QUICK_TURNS: Final = 4
+"""Much is done after a few iterations of the event loop, such as replication within this process."""
+_POLL_S: Final = 0.002
+
+
+async def until(holds: Callable[[], bool | Awaitable[bool]], limit_s: float, what: str) -> None:
+    """Wait until `holds()` is true. Raises TimeoutError with the text `what` after `limit_s` seconds.
+
+    An event loop with virtual time says in `poll_s` how often to look.
+    """
+    loop = asyncio.get_running_loop()
+    virtual_poll_s = getattr(loop, "poll_s", 0)
+    now_s = loop.time if virtual_poll_s else real_time.monotonic
+    end_s, quick_turns = now_s() + limit_s, 0 if virtual_poll_s else _QUICK_TURNS
+    while True:
+        began_s, result = now_s(), holds()
+        if await result if isinstance(result, Awaitable) else result:
+            return
+        if quick_turns:
+            quick_turns -= 1
+            await asyncio.sleep(0)
+        elif now_s() > end_s:
+            raise TimeoutError(f"not within {limit_s} s: {what}")
+        else:  # Leave most of the time to the nodes, even if there are so many that a look takes long.
+            await real_time.sleep(virtual_poll_s or max(_POLL_S, 2 * (now_s() - began_s)))
+
+
+def at_once(work: Coroutine[Any, Any, _T]) -> _T:
+    """The result of a coroutine that only calls nodes in this process, and so never has to wait."""
+    try:
+        work.send(None)
+    except StopIteration as end:
+        result: _T = end.value
+        return result
+    work.close()
+    raise AssertionError(f"{work} has to wait")

@@ -1,0 +1,139 @@
+"""Decides which rules a request breaks. Keys and slots are found by the code that routes in a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from pyredis_cluster.commands.keys.sort import patterns_refused_in_cluster
+from pyredis_cluster.commands.scripting.scripts import scripting_of
+from pyredis_cluster.execution.gate import routed_keys
+from pyredis_cluster.finders.cluster_check import rules
+from pyredis_cluster.protocol.numbers import integer_or_none
+from pyredis_cluster.protocol.slots import key_slot, slots_of
+from pyredis_cluster.scripting.flags import ScriptFlag
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.session import Request, Session
+    from pyredis_cluster.execution.table import Entry
+
+_SPLIT_BY_CLIENTS: Final = frozenset({"del", "exists", "mget", "mset", "touch", "unlink"})
+"""The commands with the tip `request_policy:multi_shard`."""
+
+
+class Violation(NamedTuple):
+    """A broken rule, with the command and the keys that break it. `requests` are what the report shows."""
+
+    rule: rules.Rule
+    command: str
+    keys: Sequence[bytes]
+    requests: Sequence[Request]
+
+
+def of_request(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
+    """The rules that a client's request with these keys breaks. Call this before the request runs."""
+    name = entry.command.name
+    if name == "exec":
+        return list(_of_transaction(session, keys))
+    found = _of_command(session, entry, argv, keys)
+    if len(keys) > 1 and len(slots_of(keys)) > 1:
+        is_split = name in _SPLIT_BY_CLIENTS and session.transaction is None
+        found.append(Violation(rules.SPLIT if is_split else rules.CROSS_SLOT, name, keys, [argv]))
+    return found
+
+
+def of_script_call(
+    caller: Session, script: Request, entry: Entry, argv: Request, keys: list[bytes]
+) -> list[Violation]:
+    """The rules that the command `argv` with these keys breaks in the script that `script` has started."""
+    found = _of_command(caller, entry, argv, keys)
+    declared = script[3 : 3 + int(script[2])]
+    if undeclared := [key for key in keys if key not in declared]:
+        slots = slots_of(declared)
+        if outside := [key for key in undeclared if key_slot(key) not in slots]:
+            name = script[0].decode("latin-1").lower()
+            found.append(Violation(rules.UNDECLARED_KEY, name, outside + declared[:1], [argv]))
+    return found
+
+
+def _of_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
+    if session.transaction is None:
+        return
+    queued = session.transaction.requests
+    watched = [key for _, key in session.watched]
+    # A command whose own keys are in several slots is reported by itself, so its first key stands for it.
+    firsts = [key for entry, argv in queued for key in routed_keys(session, entry, argv)[:1]]
+    if len(slots_of(watched + firsts)) > 1:
+        watch = [[b"WATCH", *watched]] if watched else []
+        requests = [*watch, [b"MULTI"], *(argv for _, argv in queued), [b"EXEC"]]
+        yield Violation(rules.TRANSACTION, "multi", watched + keys, requests)
+
+
+def _of_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
+    """The broken rules that are the same inside and outside of scripts."""
+    name = entry.command.name
+    found = []
+    if name in _TESTS:
+        rule, is_broken = _TESTS[name]
+        if is_broken(session, entry, argv):
+            found.append(Violation(rule, name, keys[:1], [argv]))
+    for key in keys:
+        if b"{}" in key and key.index(b"{") == key.index(b"{}"):
+            return [*found, Violation(rules.EMPTY_TAG, name, [key], [argv])]
+    return found
+
+
+def _always(session: Session, entry: Entry, argv: Request) -> bool:
+    return True
+
+
+def _lacks_database(session: Session, word: bytes) -> bool:
+    config = session.server.config
+    count = config.integer("cluster-databases") if config.has("cluster-databases") else 1
+    return integer_or_none(word) not in (None, *range(count))
+
+
+def _selects_other(session: Session, entry: Entry, argv: Request) -> bool:
+    return _lacks_database(session, argv[1])
+
+
+def _moves_to_other(session: Session, entry: Entry, argv: Request) -> bool:
+    return not session.server.config.has("cluster-databases") or _lacks_database(session, argv[2])
+
+
+def _copies_to_other(session: Session, entry: Entry, argv: Request) -> bool:
+    return any(
+        word.lower() == b"db" and _lacks_database(session, index) for word, index in pairwise(argv[3:])
+    )
+
+
+def _has_refused_pattern(session: Session, entry: Entry, argv: Request) -> bool:
+    return bool(patterns_refused_in_cluster(session.server.version, argv))
+
+
+def _declares_no_cluster(session: Session, entry: Entry, argv: Request) -> bool:
+    declared = scripting_of(session.server).declared_flags(entry.command, argv)
+    return declared is not None and ScriptFlag.NO_CLUSTER in declared
+
+
+def _names_keyspace_channel(session: Session, entry: Entry, argv: Request) -> bool:
+    return any(channel.startswith(b"__key") for channel in argv[1:])
+
+
+_TESTS: Final[dict[str, tuple[rules.Rule, Callable[[Session, Entry, Request], bool]]]] = {
+    name: (rule, is_broken)
+    for names, rule, is_broken in (
+        ("select", rules.DATABASE, _selects_other),
+        ("move", rules.DATABASE, _moves_to_other),
+        ("copy", rules.DATABASE, _copies_to_other),
+        ("swapdb", rules.DATABASE, _always),
+        ("sort sort_ro", rules.SORT_PATTERN, _has_refused_pattern),
+        ("eval evalsha eval_ro evalsha_ro fcall fcall_ro", rules.STANDALONE_ONLY, _declares_no_cluster),
+        ("replicaof slaveof failover", rules.STANDALONE_ONLY, _always),
+        ("keys scan dbsize randomkey flushall flushdb script|load function|load", rules.ONE_NODE, _always),
+        ("subscribe psubscribe", rules.KEYSPACE_EVENTS, _names_keyspace_channel),
+    )
+    for name in names.split()
+}
+"""For each command with a rule of its own, that rule, and whether a request breaks it."""

@@ -1,0 +1,161 @@
+"""Decides which runs a test gets, and reports their outcomes. The caller makes the runs."""
+
+from __future__ import annotations
+
+import textwrap
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
+from pyredis_cluster.finders.fault_runs.points import (
+    KINDS,
+    Moment,
+    Point,
+    Sent,
+    checked_kinds,
+    points_of,
+    sample,
+)
+
+BUDGET: Final = 100
+_LEAST_LIMIT_S: Final = 30.0
+_MOST_EQUAL: Final = 5
+_UNREPEATABLE: Final = (
+    "It also fails when it is repeated without a fault, so the runs with faults say nothing. "
+    "Does it keep state outside of Redis and its fixtures?"
+)
+
+
+@dataclass(slots=True)
+class Choice:
+    """The points to try: at most `budget` of these `kinds`, chosen by `seed`. Raises ValueError.
+
+    A run with a fault is ended after `timeout_s`, by default 30 s plus five times the undisturbed run.
+    """
+
+    kinds: Sequence[str] = KINDS
+    budget: int = BUDGET
+    seed: int = 0
+    timeout_s: float | None = None
+
+    def __post_init__(self) -> None:
+        self.kinds = checked_kinds(self.kinds)
+        if not isinstance(self.budget, int) or self.budget < 0:
+            raise ValueError(f"budget {self.budget!r}: it is a number of runs")
+        if self.timeout_s is not None and not (
+            isinstance(self.timeout_s, int | float) and self.timeout_s > 0
+        ):
+            raise ValueError(f"timeout_s {self.timeout_s!r}: it is a number above 0")
+
+
+class Campaign:
+    """All runs of one test. Create it after the undisturbed run, and `add` each of `next_runs`."""
+
+    def __init__(self, choice: Choice, undisturbed: Run, duration_s: float) -> None:
+        self._choice = choice
+        self._request_count = len(undisturbed.requests)
+        self._repeats = _repeats_in(undisturbed.requests)
+        points = list(points_of(undisturbed.requests, choice.kinds))
+        self.point_count = len(points)
+        self.plan = sample(points, choice.budget, choice.seed)
+        self.limit_s = choice.timeout_s or _LEAST_LIMIT_S + 5 * duration_s
+        self._failures: dict[Verdict, dict[object, list[tuple[str, Run]]]] = {each: {} for each in Verdict}
+        self.failed_count = 0
+        """The number of runs with a failure that is not allowed."""
+        self._obstacles: Counter[str] = Counter()
+        self._allowed_count = 0
+        self._repetition: Failure | None = None
+
+    def next_runs(self) -> Iterator[Point | None]:
+        """The point of each further run. None is a run without a fault, to see whether the faults matter."""
+        yield from self.plan
+        if self.failed_count:
+            yield None
+
+    def add(self, run: Run) -> None:
+        """Note the outcome of a run."""
+        if run.point is None:
+            self._repetition = run.failure
+            return
+        if run.hit is None:
+            self._obstacles[run.obstacle or "the requests differ from run to run"] += 1
+        if run.is_allowed:
+            self._allowed_count += 1
+        elif run.failure is not None:
+            self.failed_count += 1
+            equal = self._failures[run.failure.verdict].setdefault(run.failure.likeness, [])
+            equal.append((self._condition(run), run))
+        run.requests = []
+
+    def _condition(self, run: Run) -> str:
+        moment = run.hit.moment if run.hit is not None else None
+        is_resent = moment is not None and _repeats_in(run.requests)[moment] > self._repeats[moment]
+        return condition_of(run) + (": the client sent it again" if is_resent else "")
+
+    @property
+    def tried_count(self) -> int:
+        """The number of points at which the fault has happened."""
+        return len(self.plan) - self._obstacles.total()
+
+    def summary(self) -> str:
+        """One line with the numbers of points that were tried, have failed, and were not reached."""
+        tried = f"{self.tried_count} of {counted(self.point_count, 'point')}"
+        parts = [f"{tried} tried in {counted(self._request_count, 'request')}"]
+        if len(self.plan) < self.point_count:
+            parts[0] += f" (a sample of {len(self.plan)} with seed {self._choice.seed})"
+        parts.append(f"{self.failed_count} failed")
+        if self._allowed_count:
+            parts.append(f"{self._allowed_count} ended with an allowed error")
+        parts += [f"{count} not reached, because {reason}" for reason, count in self._obstacles.items()]
+        return "; ".join(parts)
+
+    def report(self, replay: Callable[[Point], str]) -> str:
+        """The failures, equal ones once, and the summary. `replay` tells the user how to repeat a run."""
+        if self._repetition is not None:
+            return "\n".join([_UNREPEATABLE, *_described(self._repetition)])
+        if not self.point_count:
+            return f"There is no request at which any of these can happen: {', '.join(self._choice.kinds)}."
+        groups = [equal for verdict in Verdict for equal in self._failures[verdict].values()]
+        return "\n\n".join([*("\n".join(_lines(equal, replay)) for equal in groups), self.summary()])
+
+
+def _repeats_in(requests: Sequence[Sent]) -> dict[Moment, int]:
+    """For each request, the number of equal ones that come after it."""
+    left = Counter(sent.digest for sent in requests)
+    repeats = {}
+    for sent in requests:
+        left[sent.digest] -= 1
+        repeats[sent.moment] = left[sent.digest]
+    return repeats
+
+
+def condition_of(run: Run) -> str:
+    """The fault of a run in words, such as "when the reply to request 4, `INCR n` (shop.py:31), is lost"."""
+    assert run.point is not None
+    if run.hit is None:
+        return f"although the fault {run.point} has not happened"
+    request = f"request {run.hit.number}, `{run.hit.text}`{f' ({run.line})' if run.line else ''},"
+    return "when " + run.point.fault.value.format(request).removesuffix(",")
+
+
+def _lines(equal: list[tuple[str, Run]], replay: Callable[[Point], str]) -> Iterator[str]:
+    (condition, run), *others = equal
+    assert run.failure is not None
+    assert run.point is not None
+    yield f"fails {condition}"
+    yield from _described(run.failure)
+    if run.story:
+        yield "  story:"
+        yield from (f"  {line}" for line in run.story)
+    yield f"  replay: {replay(run.point)}"
+    yield from (f"  and in the same way {text} [{other.point}]" for text, other in others[:_MOST_EQUAL])
+    if len(others) > _MOST_EQUAL:
+        yield f"  and at {counted(len(others) - _MOST_EQUAL, 'more point')}"
+
+
+def _described(failure: Failure) -> Iterator[str]:
+    yield f"  {failure.verdict.value}{f' at {failure.line}' if failure.line else ''}:"
+    yield textwrap.indent(failure.text, "    ")

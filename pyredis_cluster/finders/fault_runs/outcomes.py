@@ -1,0 +1,105 @@
+"""How a run of a test has ended."""
+
+from __future__ import annotations
+
+import re
+import traceback
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Final
+
+from pyredis_cluster.finders.callers import CLIENT_LIBRARIES, line_of
+from pyredis_cluster.finders.fault_runs.points import Point, Sent
+
+AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
+"""Whether an error of the client may end a run, or the classes of exceptions that may."""
+
+_MOST_LINES: Final = 12
+_VARYING: Final = re.compile(r"0x[0-9a-f]+|[0-9a-f-]{8,}|(?<=:)\d{4,5}\b|\d+\.\d+m?s\b")
+"""Addresses of objects, ids, ports and durations, which differ between equal failures."""
+
+
+class Verdict(Enum):
+    """The kinds of failures, worst first. The value is the heading in a report."""
+
+    WRONG_RESULT = "wrong result"
+    NO_END = "no end"
+    EXIT_CODE = "the command failed"
+    CLIENT_ERROR = "an error of the client reached the application"
+
+
+class TookTooLong(BaseException):
+    """Ends a run that has exceeded its time. It is no `Exception`, so that no loop of retries catches it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """Why a run has failed. `line` is the place in the user's code, if there is one."""
+
+    verdict: Verdict
+    text: str
+    line: str = ""
+
+    @property
+    def likeness(self) -> object:
+        """A value that is equal for equal failures. For an error of the client, only its class counts."""
+        if self.verdict is Verdict.CLIENT_ERROR:
+            return self.text.partition(":")[0]
+        return self.line, _VARYING.sub("", self.text)
+
+
+@dataclass(slots=True)
+class Run:
+    """One run of a test, with the fault at `point`, or undisturbed if that is None.
+
+    `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the
+    fault did not happen, `hit` is None, and `obstacle` may say why. `is_allowed` tells that the user accepts
+    the failure.
+    """
+
+    point: Point | None
+    requests: list[Sent] = field(default_factory=list)
+    hit: Sent | None = None
+    line: str = ""
+    obstacle: str = ""
+    story: list[str] = field(default_factory=list)
+    failure: Failure | None = None
+    is_allowed: bool = False
+
+    def fail_with(self, error: BaseException, allowed: AllowedErrors) -> None:
+        """Note the exception that has ended the run."""
+        verdict = _verdict_of(error)
+        lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
+        frames = list(traceback.walk_tb(error.__traceback__))
+        self.failure = Failure(verdict, "\n".join(lines[:_MOST_LINES]), line_of(reversed(frames)))
+        if isinstance(allowed, bool):
+            self.is_allowed = allowed and verdict is Verdict.CLIENT_ERROR
+        else:
+            self.is_allowed = isinstance(error, allowed)
+
+
+def _verdict_of(error: BaseException) -> Verdict:
+    if isinstance(error, TookTooLong):
+        return Verdict.NO_END
+    is_assertion = isinstance(error, AssertionError) or not isinstance(error, Exception)
+    if not is_assertion and any(map(_is_of_client, _with_causes(error))):
+        return Verdict.CLIENT_ERROR
+    return Verdict.WRONG_RESULT
+
+
+def _with_causes(error: BaseException) -> Iterator[BaseException]:
+    """The error, those from which it was raised, and the members of groups."""
+    waiting, seen = [error], set()
+    while waiting:
+        each = waiting.pop()
+        if id(each) not in seen:
+            seen.add(id(each))
+            yield each
+            waiting += each.exceptions if isinstance(each, BaseExceptionGroup) else []
+            waiting += [each.__cause__] if each.__cause__ else []
+
+
+def _is_of_client(error: BaseException) -> bool:
+    packages = {kind.__module__.partition(".")[0] for kind in type(error).__mro__}
+    return isinstance(error, ConnectionError) or not packages.isdisjoint(CLIENT_LIBRARIES)

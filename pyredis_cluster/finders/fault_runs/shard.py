@@ -1,0 +1,210 @@
+"""A node with the others of its deployment, and the failures and changes that can be done to it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from pyredis_cluster.cluster import wire
+from pyredis_cluster.deployment.cluster.founding import hasten
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.node import driver_of
+from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.finders.fault_runs.points import Fault
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.server.errors import MissingError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cluster.node import KnownNode
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.deployment.readiness import State
+    from pyredis_cluster.deployment.shapes.single import Deployment
+
+_STEP_S: Final = 0.1
+_MOST_STEPS: Final = 3000
+_CAUGHT_UP_S: Final = 2.0
+_LEAST_VOTERS: Final = 3
+"""With fewer primaries, those that are left after a death are no majority."""
+
+
+class Shard:
+    """The node that a request goes to, with its replicas.
+
+    The methods that wait move the servers' clock. They raise TimeoutError if the nodes do not get ready, and
+    MissingError if they end meanwhile or are not ready to begin with.
+    """
+
+    def __init__(self, deployment: Deployment[Any], node: LocalNode) -> None:
+        self.deployment = deployment
+        self.node = node
+        assert deployment.place.clock is not None
+        self._clock = deployment.place.clock
+        self._is_cluster = node.server.cluster is not None
+        self._replicas = [each for each in self._running() if follows(each, node)]
+        self._holds: list[tuple[NodeFaults, int]] = []
+
+    def _running(self) -> list[LocalNode]:
+        return self.deployment.running
+
+    def _primaries(self) -> list[LocalNode]:
+        return [each for each in self._running() if each.server.cluster and not driver_of(each).is_replica]
+
+    def _sentinels(self) -> list[LocalNode]:
+        return [each for each in self._running() if each.server.sentinel is not None]
+
+    def possible_faults(self, keys: Sequence[bytes]) -> Iterator[Fault]:
+        """The faults that a real deployment of this form can have at a request for `keys` to the node."""
+        yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
+        if any(follows(self.node, each) for each in self._running()):
+            yield Fault.STALE_READ
+        if self.node.server.replication_roles.primary is not None:
+            return
+        primary_count = len(self._primaries())
+        if self._replicas and (primary_count >= _LEAST_VOTERS or self._sentinels()):
+            yield from (Fault.LOST_WRITE, Fault.KILL)
+        elif not self._replicas and not self._is_cluster and self.node.server.config.flag("appendonly"):
+            yield Fault.KILL
+        if self._replicas and (self._is_cluster or self._sentinels()):
+            yield Fault.FAILOVER
+        if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
+            yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
+
+    def _owns(self, slot: int) -> bool:
+        state = driver_of(self.node).core.state
+        return state.slots[slot] is state.myself
+
+    def note(self, what: str) -> None:
+        """Add an event of the node to the story."""
+        self.deployment.place.timeline.note(f"{self.node.host}:{self.node.port}", what)
+
+    async def catch_up(self) -> None:
+        """Wait until the replicas have all earlier writes, so that a run has no other fault than its own."""
+        if not is_ready(_states(self._running())):
+            raise MissingError("they had another fault")
+        nodes = [self.node, *self._replicas]
+        await until(lambda: are_caught_up(_states(nodes)), _CAUGHT_UP_S, "the replicas have caught up")
+
+    def hold_replication(self) -> None:
+        """Let no further write reach the replicas, until `release_replication` or `replace_primary`."""
+        for replica in self._replicas:
+            faults = NodeFaults(replica.server)
+            self._holds.append((faults, faults.hold_replication()))
+
+    def release_replication(self) -> None:
+        """Let the replicas have the writes that were held back."""
+        while self._holds:
+            faults, number = self._holds.pop()
+            faults.heal(number)
+
+    def is_behind(self, node: LocalNode) -> bool:
+        """Whether writes are held back from `node`."""
+        return bool(self._holds) and node in self._replicas
+
+    async def replace_primary(self) -> None:
+        """Kill the node, wait for the failover, and start it again as a replica. Held writes are lost."""
+        node_id = driver_of(self.node).my_id if self._is_cluster else ""
+        self.node.kill()
+        for faults, _ in self._holds:
+            faults.drop_connections("replication")
+        self.release_replication()
+        if self._is_cluster:
+            await self._skip_node_timeout(node_id)
+        if self._replicas:
+            await self._until(self._has_failed_over)
+        await self.node.start()
+        if self._replicas and not self._is_cluster:
+            self._demote()
+        await self._until(self._is_whole)
+
+    def _demote(self) -> None:
+        """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
+        successor = next(each for each in self._replicas if not each.server.replication_roles.primary)
+        self.node.run("REPLICAOF", successor.host, successor.port)
+        for kind in ("normal", "pubsub"):
+            self.node.run("CLIENT", "KILL", "TYPE", kind)
+
+    async def _skip_node_timeout(self, node_id: str) -> None:
+        """Let the time pass that the others wait for a dead node, without their work in that time."""
+        await self._clock.advance(_STEP_S)  # The links to the node break.
+        views = [driver_of(each).core.state for each in self._running()]
+        silent = [view.nodes[node_id] for view in views]
+        died_ms = self._running()[0].server.state.now_ms
+        await self._clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
+        # A leap counts towards no timeout, but this node has really been silent.
+        for known in silent:
+            known.ping_sent_ms = died_ms
+
+    async def fail_over(self) -> None:
+        """Let a replica take over from the node, with CLUSTER FAILOVER or SENTINEL FAILOVER."""
+        if self._is_cluster:
+            self._replicas[0].run("CLUSTER", "FAILOVER")
+            await self._until(lambda: driver_of(self.node).is_replica)
+        else:
+            sentinel = self._sentinels()[0]
+            assert sentinel.server.sentinel is not None
+            sentinel.run("SENTINEL", "FAILOVER", next(iter(sentinel.server.sentinel.core.state.masters)))
+            await self._until(self._has_failed_over)
+            self._demote()
+        await self._until(self._is_whole)
+
+    async def begin_migration(self, slot: int, key: bytes) -> MigrationSteps[LocalNode]:
+        """Open a slot of the node for migration to the next primary, and move only `key`."""
+        primaries = self._primaries()
+        migration = MigrationSteps(
+            slot, self.node, primaries[(primaries.index(self.node) + 1) % len(primaries)]
+        )
+        await migration.begin()
+        await migration.move_key(key)
+        return migration
+
+    async def finish_migration(self, migration: MigrationSteps[LocalNode]) -> None:
+        """Move the other keys, and wait until all nodes know the new owner of the slot."""
+        await migration.finish(self._primaries())
+        driver_of(migration.target).announce()
+        await self._until(lambda: is_ready(_states(self._running())))
+
+    def _has_failed_over(self) -> bool:
+        if self._is_cluster:
+            return is_ready(_states(self._running()))
+        ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
+        sentinels = [each.server.sentinel for each in self._sentinels() if each.server.sentinel]
+        masters = [master for each in sentinels for master in each.core.state.masters.values()]
+        return all(master.address.port in ports for master in masters)
+
+    def _is_whole(self) -> bool:
+        """Whether all replicas are in sync again, and clients are told the present roles."""
+        nodes = self._running()
+        if not self._is_cluster:
+            return is_ready(_states([each for each in nodes if each.server.sentinel is None]))
+        for each in (self.node, *self._replicas):
+            hasten(each)
+        states = _states(nodes)
+        known = [known for each in nodes for known in driver_of(each).core.state.nodes.values()]
+        return (
+            is_ready(states)
+            and are_shown(states)
+            and not any(
+                _is_suspected(each) for each in known if self.node.port in (each.tcp_port, each.tls_port)
+            )
+        )
+
+    async def _until(self, holds: Callable[[], bool]) -> None:
+        for _ in range(_MOST_STEPS):
+            if self.deployment.has_ended or self.node not in self.deployment.nodes:
+                raise MissingError("the servers have ended")
+            if holds():
+                return
+            await self._clock.advance(_STEP_S)
+            await asyncio.sleep(0)
+        raise TimeoutError("the nodes did not get ready")
+
+
+def _is_suspected(known: KnownNode) -> bool:
+    return bool(known.flags & (wire.PFAIL | wire.FAIL))
+
+
+def _states(nodes: Sequence[LocalNode]) -> list[State]:
+    return [state_of(node) for node in nodes if node.is_up]

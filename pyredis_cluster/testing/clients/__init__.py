@@ -1,0 +1,1 @@
+"""What the clients of redis-py that a test gets need beyond their options."""

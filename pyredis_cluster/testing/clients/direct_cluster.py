@@ -1,0 +1,104 @@
+"""Cluster clients of redis-py that use direct connections, and share one reply to COMMAND.
+
+Parsing that reply takes redis-py far longer than a usual test takes, and it is the same every time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from typing import TYPE_CHECKING, Any
+
+import redis
+import redis.asyncio
+from redis.cluster import ClusterNode
+
+from pyredis_cluster.testing.clients.direct import AsyncDirectConnection, DirectConnection, made_direct
+
+if TYPE_CHECKING:
+    from pyredis_cluster.testing.servers.cluster import Cluster
+
+Commands = dict[str, Any]
+"""The reply to COMMAND as redis-py has parsed it. Empty until the first client has asked for it."""
+
+
+_PARSING_OPTIONS = ("protocol", "decode_responses", "legacy_responses")
+
+
+def _shared_commands(cluster: Cluster, kind: type[object], options: Mapping[str, Any]) -> Commands:
+    """The reply that a client shares with others like it. If it might be refused COMMAND, it shares none."""
+    users = [node.server.state.users.default for node in cluster.nodes if node.is_up]
+    is_default_user = options.keys().isdisjoint(("username", "credential_provider"))
+    if not (is_default_user and all(user.allows_everything for user in users)):
+        return {}
+    return cluster.surroundings.command_replies.setdefault((kind, *map(options.get, _PARSING_OPTIONS)), {})
+
+
+def blocking_client(
+    cluster: Cluster, startup_nodes: list[ClusterNode], options: Mapping[str, Any]
+) -> redis.RedisCluster:
+    """A `redis.RedisCluster` of `cluster` with these options."""
+    commands = _shared_commands(cluster, redis.RedisCluster, options)
+    options = cluster.client_options(redis.RedisCluster, options)
+    if redis.VERSION >= (8, 2) and not options.get("ssl"):  # Older versions cannot take this option.
+        options = {"connection_class": DirectConnection, **options}
+    client = redis.RedisCluster.__new__(redis.RedisCluster)
+
+    def command() -> Commands:
+        if not commands:
+            commands.update(redis.RedisCluster.command(client))
+        return dict(commands)
+
+    vars(client)["command"] = command
+    try:
+        redis.RedisCluster.__init__(client, startup_nodes=startup_nodes, **options)
+    finally:
+        del vars(client)["command"]
+    for node in client.get_nodes():
+        if node.redis_connection is not None:
+            made_direct(node.redis_connection)
+    return client
+
+
+def asynchronous_client(cluster: Cluster, options: Mapping[str, Any]) -> redis.asyncio.RedisCluster:
+    """A `redis.asyncio.RedisCluster` of `cluster` with these options."""
+    client = cluster.client(**options)
+    parser: Any = getattr(client, "commands_parser", None)
+    if hasattr(parser, "initialize"):
+        client.commands_parser = parser = _sharing(parser.__class__)()
+        parser.shared = _shared_commands(cluster, redis.asyncio.RedisCluster, options)
+    if getattr(client, "connection_kwargs", {}).get("connection_class") is redis.asyncio.Connection:
+        client.connection_kwargs["connection_class"] = AsyncDirectConnection
+        for node in client.nodes_manager.startup_nodes.values():
+            node.connection_class = AsyncDirectConnection
+    return client
+
+
+@cache
+def _sharing(base: Any) -> Any:
+    """A subclass of redis-py's parser for COMMAND, which has no public name."""
+
+    class SharingParser(base):  # type: ignore[misc]
+        shared: Commands
+
+        async def initialize(self, node: Any = None) -> None:
+            node = node or self.node
+            if not self.shared:
+                self.shared.update(await node.execute_command("COMMAND"))
+            await super().initialize(_AnsweringNode(node, self.shared))
+            self.node: Any = node
+
+    return SharingParser
+
+
+class _AnsweringNode:
+    """Stands in for a node while the parser asks it for COMMAND."""
+
+    def __init__(self, node: object, commands: Commands) -> None:
+        self._node, self._commands = node, commands
+
+    async def execute_command(self, _name: str) -> Commands:
+        return dict(self._commands)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._node, name)

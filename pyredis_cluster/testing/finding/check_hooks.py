@@ -1,0 +1,74 @@
+"""The cluster check in a run of pytest. With xdist, each worker checks, and the controller reports."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from pyredis_cluster.finders.cluster_check.allow_list import AllowList
+from pyredis_cluster.finders.cluster_check.checker import Checker
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
+
+ALLOW: Final = "redis_cluster_allow"
+"""The name of the marker and of the ini option."""
+_OUTPUT: Final = "redis_cluster_check"
+
+
+class CheckHooks:
+    """The plugin that `--redis-cluster-check` registers. Raises UsageError for a wrong allow-list."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        try:
+            # The pattern of a key may begin with `#`, so a comment needs a space after that.
+            lines = [re.split(r"(?:^|\s)[#;](?:\s|$)", line)[0] for line in config.getini(ALLOW)]
+            self._checker = Checker(AllowList(filter(None, lines)))
+        except ValueError as error:
+            raise pytest.UsageError(f"{ALLOW}: {error}") from None
+        path = config.getoption("redis_cluster_check_json")
+        self._json_path = Path(path).absolute() if path else None
+        self._notes: list[str] = []
+        checking = contextlib.ExitStack()
+        checking.enter_context(EVERYWHERE.by(self._checker))
+        config.add_cleanup(checking.close)
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        """Count the next requests as those of this test. A wrong marker is an error of the test."""
+        entries = [entry for marker in item.iter_markers(ALLOW) for entry in marker.args or ["*"]]
+        try:
+            self._checker.begin_test(item.nodeid, AllowList(entries))
+        except ValueError as error:
+            raise pytest.fail.Exception(f"{ALLOW}: {error}", pytrace=False) from None
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        """Take over the findings of a worker of xdist."""
+        if exported := getattr(node, "workeroutput", {}).get(_OUTPUT):
+            self._checker.merge(exported)
+        else:
+            self._notes.append("A worker has crashed, and its findings are missing.")
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Write the JSON file, and let the run fail if there are errors."""
+        if hasattr(session.config, "workeroutput"):
+            session.config.workeroutput[_OUTPUT] = self._checker.export()
+            return
+        report = self._checker.report()
+        if report.errors and session.exitstatus == pytest.ExitCode.OK:
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
+        if self._json_path is not None:
+            try:
+                report.write_json(self._json_path)
+            except OSError as error:
+                self._notes.append(f"The JSON report was not written: {error}")
+                session.exitstatus = session.exitstatus or pytest.ExitCode.USAGE_ERROR
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        """Show the report."""
+        report = self._checker.report()
+        terminalreporter.section("Redis cluster check", red=bool(report.errors))
+        terminalreporter.line("\n".join([str(report), *self._notes]))

@@ -1,0 +1,112 @@
+"""Runs with a fault for tests in this process, and `try_faults` for those without pytest."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import signal
+import threading
+from collections.abc import Callable, Iterator
+from types import FrameType
+
+from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Campaign, Choice
+from pyredis_cluster.finders.fault_runs.injector import Injector
+from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Run, TookTooLong
+from pyredis_cluster.finders.fault_runs.points import Point, parse_point
+from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
+
+
+@contextlib.contextmanager
+def injecting(point: Point | None, limit_s: float | None) -> Iterator[Run]:
+    """A context in which the servers of this process have the fault at `point`, or only count requests.
+
+    After `limit_s` seconds, the main thread gets the exception TookTooLong.
+    """
+    injector = Injector(point, lambda: [group.deployment for group in list(EVERYWHERE.groups)], _hold_calls)
+    try:
+        with EVERYWHERE.by(injector), _ended_after(limit_s):
+            yield injector.run
+    finally:
+        if injector.loop is not None and SHARED.runs(injector.loop):
+            SHARED.run(injector.end())
+        injector.result()
+
+
+def _hold_calls(resumed: asyncio.Event) -> None:
+    """Let the test's calls of servers in the background thread wait, as its requests do."""
+    if SHARED.runs(asyncio.get_running_loop()):
+        SHARED.reserved_until = resumed
+
+
+@contextlib.contextmanager
+def _ended_after(limit_s: float | None) -> Iterator[None]:
+    # This uses SIGINT, because Windows has no alarm, and pytest-timeout needs that of other systems.
+    main = threading.main_thread()
+    if limit_s is None or threading.current_thread() is not main or signal.getsignal(signal.SIGINT) is None:
+        yield
+        return
+    is_late = threading.Event()
+
+    def interrupt() -> None:
+        is_late.set()
+        if hasattr(signal, "pthread_kill") and main.ident is not None:
+            signal.pthread_kill(main.ident, signal.SIGINT)
+        else:
+            signal.raise_signal(signal.SIGINT)
+
+    def interrupted(number: int, frame: FrameType | None) -> None:
+        raise (
+            TookTooLong(f"the run has not ended within {limit_s:.3g} s")
+            if is_late.is_set()
+            else KeyboardInterrupt
+        )
+
+    timer = threading.Timer(limit_s, interrupt)
+    before = signal.signal(signal.SIGINT, interrupted)
+    timer.start()
+    try:
+        yield
+    finally:
+        try:
+            timer.cancel()
+            timer.join()
+        finally:
+            signal.signal(signal.SIGINT, before)
+
+
+def try_faults(
+    test: Callable[[], object],
+    *kinds: str,
+    allow_errors: AllowedErrors = False,
+    budget: int = BUDGET,
+    seed: int = 0,
+    timeout_s: float | None = None,
+    at: str | None = None,
+) -> str:
+    """Call `test` once undisturbed, and then once for each of its requests and each kind of fault.
+
+    `test` starts its own servers, or resets them. The other arguments are those of the marker `redis_faults`,
+    except `at`, which replays one run from a report. Returns a line that says how many points were tried.
+
+    Raises AssertionError with the report if a run fails or no fault applies, and ValueError for a wrong
+    argument. Exceptions of the undisturbed run and of a replay are propagated.
+    """
+    choice = Choice(kinds, budget, seed, timeout_s)
+    began_s = real_time.monotonic()
+    with injecting(parse_point(at) if at else None, None) as first:
+        test()
+    if at:
+        return f"{at} {'was replayed' if first.hit else 'was not reached'}"
+    campaign = Campaign(choice, first, real_time.monotonic() - began_s)
+    for point in campaign.next_runs():
+        with injecting(point, campaign.limit_s) as run:
+            try:
+                test()
+            except (Exception, TookTooLong) as error:
+                run.fail_with(error, allow_errors)
+        campaign.add(run)
+    if campaign.failed_count or not campaign.point_count:
+        raise AssertionError(campaign.report(lambda point: f'at="{point}"'))
+    return campaign.summary()

@@ -1,0 +1,1 @@
+"""The objects with which a test controls servers that run in the background thread."""

@@ -1,0 +1,353 @@
+"""Handles for asynchronous tests. The event loop of the test runs on while a method waits.
+
+After a change, `python -m tests.support.blocking_handles` writes `blocking.py` from this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.testing.handles.remote import (
+    RemoteCluster,
+    RemoteClusterNode,
+    RemoteNode,
+    RemoteServer,
+    RemoteSlotMigration,
+)
+from pyredis_cluster.testing.handles.remote_clock import RemoteClock
+from pyredis_cluster.testing.handles.remote_sentinels import RemoteSentinelGroup
+
+if TYPE_CHECKING:
+    from redis.asyncio import Redis, RedisCluster
+    from redis.asyncio.cluster import ClusterNode as StartupNode
+    from redis.asyncio.sentinel import Sentinel
+
+    from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
+    from pyredis_cluster.testing.loop_thread import LoopThread
+    from pyredis_cluster.testing.servers.cluster import Cluster
+    from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
+
+
+class AwaitableClock(RemoteClock):
+    """The clock that the servers of a test use for expiry, timeouts and elections.
+
+    The test itself and its clients keep the real time.
+    """
+
+    async def advance(
+        self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
+    ) -> None:
+        """Move the servers' time forward. Returns after all timers due in that period have fired.
+
+        `seconds`, `minutes`, `hours` and `days` are added up. The first 30 seconds (or more, if a timeout of
+        the servers is longer) and the last 15 pass step by step. In between, time jumps to each timer that
+        was set more than a second ahead, such as the timeout of a blocked client or the end of a pause. The
+        jumps leave out the regular work that servers do many times a second. No node is considered failed
+        because of the jump.
+
+        Raises ValueError for a negative or infinite time, and RuntimeError while another call moves the time,
+        or if more than 10,000 jumps are needed.
+        """
+        await self._thread.wait(self._clock.advance(seconds, minutes=minutes, hours=hours, days=days))
+
+
+class AwaitableNode(RemoteNode):
+    """One server of a test, for asynchronous tests.
+
+    The object stays valid when the server is killed and started again.
+    """
+
+    @property
+    def clock(self) -> AwaitableClock:
+        """The clock of this server and of all servers that were started with it. A test can move it."""
+        return AwaitableClock(self._node.clock, self._thread)
+
+    async def start(self) -> None:
+        """Start the server with the files on its disk, and wait until it accepts clients.
+
+        Raises StartError if it cannot start (`log` then says why), and RuntimeError if it already runs.
+        """
+        await self._thread.wait(self._node.start())
+
+    async def restart(self) -> None:
+        """Stop the server if it runs, and start it again. Raises StartError if it cannot start."""
+        await self._thread.wait(self._node.restart())
+
+    async def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
+        """Simulate the replacement of this server by a hosted Redis service, with maintenance notifications.
+
+        Clients get the notifications MIGRATING, MIGRATED and MOVING; the server keeps its address and data.
+        Writes are paused for `pause_s` seconds. Then clients have `grace_s` seconds to reconnect, after which
+        their old connections are closed. Returns the number of connections closed in this way. Raises
+        CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
+        in a cluster.
+        """
+        return await self._thread.wait(self._node.replace(pause_s=pause_s, grace_s=grace_s))
+
+    def client(self, **options: Any) -> Redis:
+        """An asynchronous redis-py client of this server.
+
+        Takes the options of `redis.asyncio.Redis`. The server's password is set already.
+        """
+        from pyredis_cluster.testing.clients import awaitable as clients
+
+        return clients.of_node(self._node, options)
+
+
+class AwaitableServer(RemoteServer, AwaitableNode):
+    """The handle of a `Server`, which the fixture `async_redis_server` gives."""
+
+    async def reset(self) -> None:
+        """Return to the state after the start: a primary without data, with its original configuration."""
+        await self._thread.wait(self._node.reset())
+
+
+class AwaitableClusterNode(RemoteClusterNode, AwaitableNode):
+    """A node of a cluster, for asynchronous tests."""
+
+
+class AwaitableSlotMigration(RemoteSlotMigration[AwaitableClusterNode]):
+    """The migration of one slot from the node `source` to the node `target`.
+
+    The steps are those of `redis-cli --cluster reshard`. A test may stop after any of them.
+    """
+
+    async def move_keys(self, part: float = 1.0) -> list[bytes]:
+        """Move keys of the slot from the source to the target, in the order of their names.
+
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
+        """
+        return await self._thread.wait(self._migration.move_keys(part))
+
+    async def finish(self) -> None:
+        """Move the remaining keys, and make the target the owner of the slot.
+
+        Source and target know the new owner at once; the other nodes learn it from the cluster bus. Raises
+        the errors of `move_keys`.
+        """
+        await self._thread.wait(self._migration.finish())
+
+
+class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
+    """A cluster, for asynchronous tests.
+
+    The fixture `async_redis_cluster` gives one.
+    """
+
+    def __init__(self, cluster: Cluster, thread: LoopThread) -> None:
+        super().__init__(cluster, thread, AwaitableClusterNode)
+
+    @property
+    def clock(self) -> AwaitableClock:
+        """The clock of all servers, which a test can move. Raises RuntimeError if they are not started."""
+        return self.nodes[0].clock
+
+    @property
+    def startup_nodes(self) -> list[StartupNode]:
+        """All nodes in the form that the asynchronous `RedisCluster` of redis-py takes."""
+        from pyredis_cluster.testing.clients import awaitable as clients
+
+        return clients.startup_nodes(self._cluster)
+
+    def client(self, **options: Any) -> RedisCluster:
+        """An asynchronous redis-py client of the cluster.
+
+        Takes the options of `redis.asyncio.RedisCluster`. The password is set already.
+        """
+        from pyredis_cluster.testing.clients import awaitable as clients
+
+        return clients.of_cluster(self._cluster, options)
+
+    async def add_node(self, *, replica_of: AwaitableClusterNode | None = None) -> AwaitableClusterNode:
+        """Start another node and introduce it to all others. Returns the node.
+
+        The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
+        still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
+        `replica_of` is not a primary.
+        """
+        primary = self._node_of(replica_of) if replica_of is not None else None
+        return self._handle(await self._thread.wait(self._cluster.add_node(replica_of=primary)))
+
+    async def remove_node(self, node: AwaitableClusterNode) -> None:
+        """Kill a replica or a primary without slots, and let all running nodes forget it.
+
+        Raises ValueError for a primary that still has slots or replicas.
+        """
+        await self._thread.wait(self._cluster.remove_node(self._node_of(node)))
+
+    async def replace_node(
+        self, node: AwaitableClusterNode, *, pause_s: float = 0, grace_s: int = 5
+    ) -> AwaitableClusterNode:
+        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
+        for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
+        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
+        is down, and TimeoutError.
+        """
+        work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
+        return self._handle(await self._thread.wait(work))
+
+    async def move_slots(
+        self, slots: Iterable[int], to: AwaitableClusterNode, *, atomic: bool = False
+    ) -> None:
+        """Move slots, given by their numbers, with all their keys to the primary `to`.
+
+        If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
+        slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
+        not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+
+        With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
+        ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
+        """
+        await self._thread.wait(self._cluster.move_slots(slots, self._node_of(to), atomic=atomic))
+
+    async def half_migrate(
+        self,
+        slot: str | bytes | int,
+        to: AwaitableClusterNode | None = None,
+        *,
+        moved: float = 0.5,
+        atomic: bool = False,
+    ) -> AwaitableSlotMigration:
+        """Begin to migrate a slot to another primary, and stop when a part of its keys has moved.
+
+        `slot` is the number of a slot, or a key in it. `moved` is the share of the keys to move, from 0 to 1.
+        Keys move in the order of their names to the primary `to`, by default to the next one in `primaries`.
+        Until `finish` is called on the result, the source answers ASK for keys that it no longer has, and
+        TRYAGAIN for requests with several keys of which some have moved.
+
+        With `atomic` (see `move_slots`), the target gets a hidden copy of all keys, whatever `moved` is, and
+        the source serves the slot as usual until `finish`.
+
+        Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
+        CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
+        keys cannot be moved.
+        """
+        target = self._node_of(to) if to is not None else None
+        migration = await self._thread.wait(
+            self._cluster.half_migrate(slot, target, moved=moved, atomic=atomic)
+        )
+        return AwaitableSlotMigration(
+            migration, self._thread, self._handle(migration.source), self._handle(migration.target)
+        )
+
+    async def fail_over(
+        self, replica: AwaitableClusterNode, *, force: bool = False, limit_s: float = 60.0
+    ) -> None:
+        """Let a replica take over from its primary (CLUSTER FAILOVER), and wait until it is a primary.
+
+        With `force`, the old primary takes no part in this, so it may be down. Raises CommandError if the
+        node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
+        `limit_s` seconds.
+        """
+        work = self._cluster.fail_over(self._node_of(replica), force=force, limit_s=limit_s)
+        await self._thread.wait(work)
+
+    async def restore(self, snapshot: ClusterSnapshot) -> None:
+        """Return to the data, roles and slots of a snapshot, without faults and with replicas in sync.
+
+        O(data), and fastest if roles and slots are still the same. Otherwise all nodes are started again, and
+        clients have to connect again. The snapshot may come from another cluster with the same number of
+        nodes. The configuration and the servers' time are not changed. Raises ValueError for a snapshot with
+        another number of nodes, and TimeoutError if the nodes are not in sync in time.
+        """
+        await self._thread.wait(self._cluster.restore(snapshot))
+
+    async def reset(self) -> None:
+        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+
+        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
+        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
+        fails.
+        """
+        await self._thread.wait(self._cluster.reset())
+
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
+
+        Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
+        `limit_s` seconds.
+        """
+        await self._thread.wait(self._cluster.wait_ready(limit_s))
+
+
+class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
+    """Servers with sentinels, for asynchronous tests.
+
+    The fixture `async_redis_sentinel` gives one.
+    """
+
+    def __init__(self, group: SentinelGroup, thread: LoopThread) -> None:
+        super().__init__(group, thread, AwaitableNode)
+
+    @property
+    def clock(self) -> AwaitableClock:
+        """The clock of all servers, which a test can move. Raises RuntimeError if they are not started."""
+        return self.nodes[0].clock
+
+    def client(self, **options: Any) -> Redis:
+        """An asynchronous redis-py client that always asks the sentinels for the primary.
+
+        Takes the options of `redis.asyncio.Redis`. The passwords are set already.
+        """
+        from pyredis_cluster.testing.clients import awaitable as clients
+
+        return clients.of_primary(self._group, options)
+
+    def sentinel_client(self, **options: Any) -> Sentinel:
+        """An asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
+
+        Takes the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
+        """
+        from pyredis_cluster.testing.clients import awaitable as clients
+
+        return clients.of_sentinels(self._group, options)
+
+    async def fail_over(self, limit_s: float = 60.0) -> None:
+        """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
+
+        Raises LookupError if no primary runs, `hiredis.ReplyError` if the sentinel refuses, and TimeoutError
+        after `limit_s` seconds.
+        """
+        await self._thread.wait(self._group.fail_over(limit_s))
+
+    async def add_node(self) -> AwaitableNode:
+        """Start another replica, which may still be copying the data (see `wait_ready`). Returns it.
+
+        Raises LookupError if no primary runs, and StartError.
+        """
+        return self._handle(await self._thread.wait(self._group.add_node()))
+
+    async def remove_node(self, node: AwaitableNode) -> None:
+        """Kill a replica or a sentinel, and let the sentinels forget it.
+
+        Raises ValueError for the primary.
+        """
+        await self._thread.wait(self._group.remove_node(self._node_of(node)))
+
+    async def restore(self, snapshot: Data) -> None:
+        """Replace the data of the primary with that of a snapshot, and wait until the replicas have it.
+
+        O(data). Raises LookupError if no primary runs, and TimeoutError if the replicas take too long.
+        """
+        await self._thread.wait(self._group.restore(snapshot))
+
+    async def reset(self) -> None:
+        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+
+        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
+        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
+        fails.
+        """
+        await self._thread.wait(self._group.reset())
+
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
+
+        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
+        `limit_s` seconds.
+        """
+        await self._thread.wait(self._group.wait_ready(limit_s))

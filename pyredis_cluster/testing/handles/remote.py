@@ -1,0 +1,303 @@
+"""Objects with which a test controls servers in another thread.
+
+These base classes have the methods that return at once. Subclasses add the methods that wait, such as
+`start`. The subclasses are in the module `blocking` for synchronous tests, and in `awaitable` for
+asynchronous tests.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from pyredis_cluster.deployment.faults import NodeFaults
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
+    from pyredis_cluster.deployment.events.timeline import Event
+    from pyredis_cluster.server.tls.certificates import Certificates
+    from pyredis_cluster.testing.loop_thread import LoopThread
+    from pyredis_cluster.testing.servers.cluster import Cluster
+    from pyredis_cluster.testing.servers.cluster_node import ClusterNode
+    from pyredis_cluster.testing.servers.hosted import Hosted
+    from pyredis_cluster.testing.servers.node import Node
+    from pyredis_cluster.testing.servers.server import ServerNode
+    from pyredis_cluster.testing.servers.slot_migration import SlotMigration
+
+
+class RemoteNode:
+    """A server in another thread. `BlockingNode` and `AwaitableNode` add the methods that wait."""
+
+    def __init__(self, node: Node, thread: LoopThread) -> None:
+        self._node = node
+        self._thread = thread
+        self.host = node.host
+        self.port = node.port
+        self.address = node.address
+
+    def __repr__(self) -> str:
+        return repr(self._node)
+
+    @property
+    def url(self) -> str:
+        """The URL for clients, with the server's password if it has one: `redis://:password@host:port`.
+
+        With TLS, it begins with `rediss`.
+        """
+        return self._node.url
+
+    @property
+    def certificates(self) -> Certificates | None:
+        """The paths of the certificates for clients: `ca`, `client` and `client_key`; None without TLS."""
+        return self._node.certificates
+
+    @property
+    def log(self) -> list[str]:
+        """The latest lines of the server's log."""
+        return self._thread.call(lambda: list(self._node.log))
+
+    @property
+    def events(self) -> list[Event]:
+        """The latest events of this server, oldest first, such as failures, votes and error replies."""
+        return self._thread.call(lambda: self._node.events)
+
+    @property
+    def is_up(self) -> bool:
+        """Whether the server is running. A paused server counts as running."""
+        return self._thread.call(lambda: self._node.is_up)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether the server is paused, by `pause` or by DEBUG SLEEP."""
+        return self._thread.call(lambda: self._node.is_paused)
+
+    @property
+    def is_replica(self) -> bool:
+        """Whether the server sees itself as a replica; False while it is down."""
+        return self._thread.call(lambda: self._node.is_replica)
+
+    def kill(self) -> None:
+        """End the server at once, as `kill -9` does: it saves nothing and tells no other node."""
+        self._thread.call(self._node.kill)
+
+    def stop(self, *, save: bool | None = None) -> None:
+        """End the server as SHUTDOWN NOW does.
+
+        It saves its data if it has save points. `save` overrides that: True saves, False does not.
+        """
+        self._thread.call(lambda: self._node.stop(save=save))
+
+    def pause(self, seconds: float = math.inf) -> None:
+        """Suspend the server as SIGSTOP does, for some seconds or until `resume`. Connections stay open.
+
+        Raises RuntimeError if the server is down.
+        """
+        self._thread.call(self._node.pause, seconds)
+
+    def resume(self) -> None:
+        """End a pause. Raises RuntimeError if the server is down."""
+        self._thread.call(self._node.resume)
+
+    @property
+    def faults(self) -> NodeFaults:
+        """An object that injects faults into this server. Raises RuntimeError if the server is down.
+
+        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
+        """
+        return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
+
+    def snapshot(self) -> Data:
+        """Copy all keys with their remaining time to live. Pass the result to `restore`. O(data).
+
+        Raises RuntimeError if the server is down.
+        """
+        return self._thread.call(self._node.snapshot)
+
+    def restore(self, snapshot: Data) -> None:
+        """Replace all data with that of a snapshot, which may come from another server. O(data).
+
+        Keys get the remaining time to live that they had when the snapshot was taken. Replicas get the data,
+        too. Raises RuntimeError if the server is a replica, is down, or has fewer databases than the snapshot
+        needs.
+        """
+        self._thread.call(self._node.restore, snapshot)
+
+    def run(self, *words: str | bytes | int) -> Any:
+        """Run a command inside the server and return its reply as hiredis does, with bytes for strings.
+
+        This needs no connection, and does not follow redirections. Raises `hiredis.ReplyError` for an error
+        reply, and RuntimeError for a command that has to wait, or if the server is down.
+        """
+        return self._thread.call(self._node.run, *words)
+
+
+class RemoteServer(RemoteNode):
+    """The node of a `Server` in another thread."""
+
+    _node: ServerNode
+
+    @property
+    def story(self) -> str:
+        """The latest events of this server as text, one line for each."""
+        return self._thread.call(lambda: self._node.story)
+
+    def heal(self) -> None:
+        """End all faults and the pause of this server."""
+        self._thread.call(self._node.heal)
+
+
+class RemoteClusterNode(RemoteNode):
+    """A node of a cluster in another thread."""
+
+    _node: ClusterNode
+
+    @property
+    def node_id(self) -> str:
+        """The id of the node, as CLUSTER MYID returns it. Raises RuntimeError if the node is down."""
+        return self._thread.call(lambda: self._node.node_id)
+
+    @property
+    def primary_id(self) -> str:
+        """The id of the primary that this node replicates; empty for a primary.
+
+        Raises RuntimeError if the node is down.
+        """
+        return self._thread.call(lambda: self._node.primary_id)
+
+    @property
+    def slots(self) -> list[tuple[int, int]]:
+        """The slots that the node owns, as ranges: pairs of a first and a last slot.
+
+        This is the node's own view. Raises RuntimeError if the node is down.
+        """
+        return self._thread.call(lambda: self._node.slots)
+
+
+_NodeT = TypeVar("_NodeT", bound=RemoteNode)
+_ClusterNodeT = TypeVar("_ClusterNodeT", bound=RemoteClusterNode)
+
+
+class RemoteSlotMigration(Generic[_ClusterNodeT]):
+    """The migration of one slot from the node `source` to the node `target`, in another thread."""
+
+    def __init__(
+        self, migration: SlotMigration, thread: LoopThread, source: _ClusterNodeT, target: _ClusterNodeT
+    ) -> None:
+        self._migration = migration
+        self._thread = thread
+        self.slot = migration.slot
+        self.source = source
+        self.target = target
+
+
+class RemoteHosted(Generic[_NodeT]):
+    """Servers in another thread. A test controls each through an object of the class `node_type`."""
+
+    def __init__(self, hosted: Hosted[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
+        self._hosted = hosted
+        self._thread = thread
+        self._node_type = node_type
+        self._handles: dict[Node, _NodeT] = {}
+
+    def _handle(self, node: Node) -> _NodeT:
+        if node not in self._handles:
+            self._handles[node] = self._node_type(node, self._thread)
+        return self._handles[node]
+
+    def _node_of(self, handle: RemoteNode) -> Any:
+        return next(node for node, known in self._handles.items() if known is handle)
+
+    @property
+    def behind(self) -> tuple[Hosted[Any], LoopThread]:
+        """The group of servers that this object wraps, and the thread that runs their event loop."""
+        return self._hosted, self._thread
+
+    @property
+    def nodes(self) -> list[_NodeT]:
+        """All servers, in the order in which they were created."""
+        return [self._handle(node) for node in self._hosted.nodes]
+
+    @property
+    def events(self) -> list[Event]:
+        """The latest events of all servers, oldest first, such as failures, votes and error replies."""
+        return self._thread.call(lambda: self._hosted.events)
+
+    @property
+    def story(self) -> str:
+        """The latest events of all servers as text, one line for each."""
+        return self._thread.call(lambda: self._hosted.story)
+
+    @property
+    def log(self) -> str:
+        """The latest lines of the logs of all servers. Each line begins with the port of its server."""
+        return self._thread.call(lambda: self._hosted.log)
+
+    def heal(self) -> None:
+        """End all faults, partitions and pauses of all nodes."""
+        self._thread.call(self._hosted.heal)
+
+
+class RemoteCluster(RemoteHosted[_ClusterNodeT]):
+    """A cluster in another thread.
+
+    `BlockingCluster` and `AwaitableCluster` add the methods that wait, such as `wait_ready`.
+    """
+
+    def __init__(self, cluster: Cluster, thread: LoopThread, node_type: type[_ClusterNodeT]) -> None:
+        super().__init__(cluster, thread, node_type)
+        self._cluster = cluster
+
+    @property
+    def primaries(self) -> list[_ClusterNodeT]:
+        """The nodes that run and see themselves as primaries."""
+        return [self._handle(node) for node in self._thread.call(lambda: self._cluster.primaries)]
+
+    @property
+    def replicas(self) -> list[_ClusterNodeT]:
+        """The nodes that run and see themselves as replicas."""
+        return [self._handle(node) for node in self._thread.call(lambda: self._cluster.replicas)]
+
+    def node_for(self, key: str | bytes | int) -> _ClusterNodeT:
+        """Return the primary that owns the slot of a key.
+
+        `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
+        ValueError for a number that is not a slot.
+        """
+        return self._handle(self._thread.call(self._cluster.node_for, key))
+
+    def replicas_for(self, key: str | bytes | int) -> list[_ClusterNodeT]:
+        """Return the running replicas of the primary that owns the slot of a key.
+
+        `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
+        ValueError for a number that is not a slot.
+        """
+        return [self._handle(node) for node in self._thread.call(self._cluster.replicas_for, key)]
+
+    @property
+    def addresses(self) -> list[tuple[str, int]]:
+        """The host and port of every node, for clients of any kind."""
+        return self._cluster.addresses
+
+    @property
+    def url(self) -> str:
+        """The URL of the first node, with the password if there is one."""
+        return self._cluster.url
+
+    def snapshot(self) -> ClusterSnapshot:
+        """Copy all keys with their remaining time to live, and the roles and slots of the nodes. O(data).
+
+        Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
+        """
+        return self._thread.call(self._cluster.snapshot)
+
+    def partition(
+        self, some: Iterable[_ClusterNodeT], others: Iterable[_ClusterNodeT], *, one_way: bool = False
+    ) -> None:
+        """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
+
+        With `one_way` only data from `some` to `others` is held back. As in a network that loses every
+        packet, connections stay open, and what was sent arrives after `heal`. Clients still reach all nodes.
+        """
+        nodes = [self._node_of(each) for each in some], [self._node_of(each) for each in others]
+        self._thread.call(lambda: self._cluster.partition(*nodes, one_way=one_way))

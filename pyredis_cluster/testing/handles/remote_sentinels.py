@@ -1,0 +1,75 @@
+"""The base class of blocking and awaitable sentinel groups, whose servers run in another thread."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, TypeVar
+
+from pyredis_cluster.testing.handles.remote import RemoteHosted, RemoteNode
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.snapshot import Data
+    from pyredis_cluster.testing.loop_thread import LoopThread
+    from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
+
+
+_NodeT = TypeVar("_NodeT", bound=RemoteNode)
+
+
+class RemoteSentinelGroup(RemoteHosted[_NodeT]):
+    """Servers with sentinels in another thread."""
+
+    def __init__(self, group: SentinelGroup, thread: LoopThread, node_type: type[_NodeT]) -> None:
+        super().__init__(group, thread, node_type)
+        self._group = group
+        self.master_name = group.master_name
+
+    @property
+    def servers(self) -> list[_NodeT]:
+        """The original primary, then its replicas. Their roles may have changed, and they may be down."""
+        return [self._handle(node) for node in self._group.servers]
+
+    @property
+    def sentinels(self) -> list[_NodeT]:
+        """All sentinels, also those that are down."""
+        return [self._handle(node) for node in self._group.sentinels]
+
+    @property
+    def primary(self) -> _NodeT:
+        """The running primary. Raises LookupError if there is none.
+
+        If there are two after a partition, it is the one that more sentinels name to clients.
+        """
+        return self._handle(self._thread.call(lambda: self._group.primary))
+
+    @property
+    def replicas(self) -> list[_NodeT]:
+        """The servers that run and are replicas."""
+        return [self._handle(node) for node in self._thread.call(lambda: self._group.replicas)]
+
+    @property
+    def addresses(self) -> list[tuple[str, int]]:
+        """The host and port of each server, without the sentinels."""
+        return self._group.addresses
+
+    @property
+    def sentinel_addresses(self) -> list[tuple[str, int]]:
+        """The host and port of each sentinel, in the form that clients take."""
+        return self._group.sentinel_addresses
+
+    def snapshot(self) -> Data:
+        """Copy the keys of the primary with their remaining time to live. O(data).
+
+        Pass the result to `restore`. The snapshot does not contain the roles of the servers. Raises
+        LookupError if no primary runs.
+        """
+        return self._thread.call(self._group.snapshot)
+
+    def partition(self, some: Iterable[_NodeT], others: Iterable[_NodeT], *, one_way: bool = False) -> None:
+        """Let no data pass between two groups of servers and sentinels.
+
+        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
+        sent arrives after `heal`. Clients still reach all nodes.
+        """
+        nodes = [self._node_of(each) for each in some], [self._node_of(each) for each in others]
+        self._thread.call(lambda: self._group.partition(*nodes, one_way=one_way))

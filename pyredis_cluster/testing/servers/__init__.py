@@ -1,0 +1,1 @@
+"""`Server`, `Cluster` and `SentinelGroup`, and their nodes."""

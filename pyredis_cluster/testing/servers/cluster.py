@@ -1,0 +1,297 @@
+"""A cluster in the test's own process."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from functools import cache
+from typing import TYPE_CHECKING, Any, cast
+
+from pyredis_cluster.deployment.cluster.slot_migration import owner_of
+from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
+from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.shapes.clustered import Clustered
+from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.testing.handles.blocking import BlockingCluster
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
+from pyredis_cluster.testing.servers.hosted import Hosted
+from pyredis_cluster.testing.servers.slot_migration import SlotMigration
+from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
+
+if TYPE_CHECKING:
+    from redis.asyncio import RedisCluster
+    from redis.asyncio.cluster import ClusterNode as StartupNode
+
+_NOT_TO_SET = {
+    "dir": "its files are in memory",
+    "port": "there is `ports` for them",
+    "cluster-enabled": "it is one",
+}
+_REFRESH_INTERVAL = "topology_refresh_min_interval"
+
+
+@cache
+def _has_refresh_interval(client_type: Any) -> bool:
+    return _REFRESH_INTERVAL in inspect.signature(client_type).parameters
+
+
+class Cluster(Hosted[ClusterNode]):
+    """A cluster of primaries and replicas, which serves all slots when the `with` block begins.
+
+        async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
+            client = cluster.client()
+            cluster.primaries[0].kill()
+            await cluster.wait_ready()
+
+    Outside a running event loop write `with`: `cluster` is then a `BlockingCluster`, whose methods need no
+    `await`.
+
+    `config` has directives of redis.conf for all nodes. `node_timeout_ms` is `cluster-node-timeout`: how long
+    a node may be silent before the others consider it failed. `nodes` and `ports` list the primaries first,
+    then the first replica of each primary, then the second replicas. Random decisions inside the nodes follow
+    from `seed`. With `tls`, clients, replicas and the cluster bus use TLS only, and `client` has a
+    certificate (`pip install 'pyredis-cluster[tls]'`).
+
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
+
+    Raises ValueError for impossible numbers of nodes or ports, for a directive that does not exist, and for
+    the directives `dir`, `port` and `cluster-enabled`. The `with` block raises ValueError for a refused value
+    of a directive, StartError if a node cannot start, and TimeoutError if the cluster is not ready in time.
+    """
+
+    def __init__(
+        self,
+        *,
+        primaries: int = 3,
+        replicas_per_primary: int = 1,
+        node_timeout_ms: int = 15_000,
+        config: Mapping[str, DirectiveValue] | None = None,
+        ports: Sequence[int] | None = None,
+        seed: int | None = None,
+        tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        modules: str | None = None,
+    ) -> None:
+        if primaries < 1 or replicas_per_primary < 0:
+            raise ValueError("a cluster has a primary at least, and no less than 0 replicas for each")
+        directives = with_version(config, redis_version, valkey_version, modules)
+        for name, reason in _NOT_TO_SET.items():
+            if name in directives:
+                raise ValueError(f"{name} of a cluster cannot be set: {reason}")
+        super().__init__(
+            primaries * (1 + replicas_per_primary), ports=ports, seed=seed, with_bus=True, tls=tls
+        )
+        self._primary_count = primaries
+        self._directives: dict[str, DirectiveValue] = {
+            "cluster-enabled": True,
+            "cluster-node-timeout": node_timeout_ms,
+            "databases": 1,
+            # All replicas are started together, so a full sync need not wait for more of them to connect.
+            "repl-diskless-sync-delay": 0,
+            **directives,
+        }
+        set_password_of_replicas(self._directives)
+
+    def _deploy(self, place: Place[ClusterNode], ports: Sequence[int]) -> Clustered[ClusterNode]:
+        return Clustered(place, list(map(self._new_node, ports)), self._primary_count)
+
+    def _new_node(self, port: int) -> ClusterNode:
+        return ClusterNode(self.surroundings, port, self._directives)
+
+    @property
+    def _cluster(self) -> Clustered[ClusterNode]:
+        return cast("Clustered[ClusterNode]", self.deployment)
+
+    def snapshot(self) -> ClusterSnapshot:
+        """Copy all keys with their remaining time to live, and the roles and slots of the nodes. O(data).
+
+        Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
+        """
+        return at_once(self._cluster.snapshot())
+
+    async def restore(self, snapshot: ClusterSnapshot) -> None:
+        """Return to the data, roles and slots of a snapshot, without faults and with replicas in sync.
+
+        O(data), and fastest if roles and slots are still the same. Otherwise all nodes are started again, and
+        clients have to connect again. The snapshot may come from another cluster with the same number of
+        nodes. The configuration and the servers' time are not changed. Raises ValueError for a snapshot with
+        another number of nodes, and TimeoutError if the nodes are not in sync in time.
+        """
+        await self._cluster.restore(snapshot)
+
+    async def __aenter__(self) -> Cluster:
+        await self.start()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.stop()
+
+    def __enter__(self) -> BlockingCluster:
+        SHARED.start(self)
+        return BlockingCluster(self, SHARED)
+
+    @property
+    def primaries(self) -> list[ClusterNode]:
+        """The nodes that run and see themselves as primaries."""
+        return [node for node in self.nodes if node.is_up and not node.is_replica]
+
+    @property
+    def replicas(self) -> list[ClusterNode]:
+        """The nodes that run and see themselves as replicas."""
+        return [node for node in self.nodes if node.is_replica]
+
+    def node_for(self, key: str | bytes | int) -> ClusterNode:
+        """Return the primary that owns the slot of a key.
+
+        `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
+        ValueError for a number that is not a slot.
+        """
+        return at_once(owner_of(slot_of(key), self.primaries))
+
+    def replicas_for(self, key: str | bytes | int) -> list[ClusterNode]:
+        """Return the running replicas of the primary that owns the slot of a key.
+
+        `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
+        ValueError for a number that is not a slot.
+        """
+        primary_id = self.node_for(key).node_id
+        return [node for node in self.replicas if node.primary_id == primary_id]
+
+    @property
+    def addresses(self) -> list[tuple[str, int]]:
+        """The host and port of every node, for clients of any kind."""
+        return [(node.host, node.port) for node in self.nodes]
+
+    @property
+    def url(self) -> str:
+        """The URL of the first node, with the password if there is one."""
+        return self.nodes[0].url
+
+    @property
+    def startup_nodes(self) -> list[StartupNode]:
+        """All nodes in the form that the asynchronous `RedisCluster` of redis-py takes."""
+        from redis.asyncio.cluster import ClusterNode as StartupNode
+
+        return [StartupNode(host, port) for host, port in self.addresses]
+
+    def client(self, **options: Any) -> RedisCluster:
+        """An asynchronous redis-py client of the cluster.
+
+        Takes the options of `redis.asyncio.RedisCluster`. The password is set already.
+        """
+        from redis.asyncio import RedisCluster
+
+        return RedisCluster(startup_nodes=self.startup_nodes, **self.client_options(RedisCluster, options))
+
+    def client_options(self, client_type: type[object], options: Mapping[str, Any]) -> dict[str, Any]:
+        """Add the password, certificates and refresh interval to the options of a redis-py cluster client.
+
+        Options that are given stay as they are. From version 8.2 on, redis-py asks for the owners of slots at
+        most once a second of real time. That is too slow for tests that advance the servers' clock, so these
+        options make the client ask after every error, as older versions of redis-py do.
+        """
+        needed: dict[str, Any] = {}
+        if _has_refresh_interval(cast(Hashable, client_type)):
+            needed[_REFRESH_INTERVAL] = 0
+        return {**needed, **self.nodes[0].client_options(options)}
+
+    async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:
+        """Start another node and introduce it to all others. Returns the node.
+
+        The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
+        still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
+        `replica_of` is not a primary.
+        """
+        return await self._cluster.add_node(replica_of)
+
+    async def remove_node(self, node: ClusterNode) -> None:
+        """Kill a replica or a primary without slots, and let all running nodes forget it.
+
+        Raises ValueError for a primary that still has slots or replicas.
+        """
+        await self._cluster.remove_node(node)
+
+    async def replace_node(self, node: ClusterNode, *, pause_s: float = 0, grace_s: int = 5) -> ClusterNode:
+        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+
+        The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
+        for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
+        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
+        is down, and TimeoutError.
+        """
+        successor, _ = await self._cluster.replace_node(node, Schedule(round(1000 * pause_s), grace_s))
+        return successor
+
+    async def move_slots(self, slots: Iterable[int], to: ClusterNode, *, atomic: bool = False) -> None:
+        """Move slots, given by their numbers, with all their keys to the primary `to`.
+
+        If a slot is already migrating to that primary, the migration is finished. Raises LookupError for a
+        slot that no running node owns, ValueError for a number that is not a slot, CommandError if `to` is
+        not a primary, and `redis.ResponseError` or `redis.ConnectionError` if keys cannot be moved.
+
+        With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
+        ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
+        """
+        await self._cluster.move_slots(map(slot_of, slots), to, atomic=atomic, steps=SlotMigration)
+
+    async def half_migrate(
+        self,
+        slot: str | bytes | int,
+        to: ClusterNode | None = None,
+        *,
+        moved: float = 0.5,
+        atomic: bool = False,
+    ) -> SlotMigration:
+        """Begin to migrate a slot to another primary, and stop when a part of its keys has moved.
+
+        `slot` is the number of a slot, or a key in it. `moved` is the share of the keys to move, from 0 to 1.
+        Keys move in the order of their names to the primary `to`, by default to the next one in `primaries`.
+        Until `finish` is called on the result, the source answers ASK for keys that it no longer has, and
+        TRYAGAIN for requests with several keys of which some have moved.
+
+        With `atomic` (see `move_slots`), the target gets a hidden copy of all keys, whatever `moved` is, and
+        the source serves the slot as usual until `finish`.
+
+        Raises LookupError if no running node owns the slot, ValueError for a number that is not a slot,
+        CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
+        keys cannot be moved.
+        """
+        number = slot_of(slot)
+        if to is None:
+            primaries = self.primaries
+            to = primaries[(primaries.index(self.node_for(number)) + 1) % len(primaries)]
+        migration: SlotMigration = await self._cluster.half_migrate(
+            number, to, moved, atomic=atomic, steps=SlotMigration
+        )
+        return migration
+
+    def partition(
+        self, some: Iterable[ClusterNode], others: Iterable[ClusterNode], *, one_way: bool = False
+    ) -> None:
+        """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
+
+        With `one_way` only data from `some` to `others` is held back. As in a network that loses every
+        packet, connections stay open, and what was sent arrives after `heal`. Clients still reach all nodes.
+        """
+        at_once(self._cluster.partition(list(some), list(others), one_way=one_way))
+
+    async def fail_over(self, replica: ClusterNode, *, force: bool = False, limit_s: float = 60.0) -> None:
+        """Let a replica take over from its primary (CLUSTER FAILOVER), and wait until it is a primary.
+
+        With `force`, the old primary takes no part in this, so it may be down. Raises CommandError if the
+        node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
+        `limit_s` seconds.
+        """
+        await self._cluster.fail_over(replica, force=force, limit_s=limit_s)
+
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
+
+        Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
+        `limit_s` seconds.
+        """
+        await self._cluster.wait_ready(limit_s)

@@ -1,0 +1,87 @@
+"""One node of a cluster in the test's own process."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.cluster.bitmap import ranges
+from pyredis_cluster.deployment.readiness import state_of
+from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.testing.clients.redirections import raise_cluster_errors
+from pyredis_cluster.testing.servers.node import Node
+
+if TYPE_CHECKING:
+    from redis.asyncio import Redis
+
+    from pyredis_cluster.cluster.core import ClusterCore
+    from pyredis_cluster.server.cluster.driver import ClusterDriver as RunningNode
+
+
+class ClusterNode(Node):
+    """A node of a cluster in the test's own process."""
+
+    @property
+    def cluster(self) -> RunningNode:
+        """The part of the running server that speaks to other nodes.
+
+        Raises RuntimeError if the node is down.
+        """
+        node = self.server.cluster
+        assert node is not None
+        self.server.state.update_time()
+        return node
+
+    @property
+    def core(self) -> ClusterCore:
+        """The cluster as this node sees it. Raises RuntimeError if the node is down."""
+        return self.cluster.core
+
+    @property
+    def node_id(self) -> str:
+        """The id of the node, as CLUSTER MYID returns it. Raises RuntimeError if the node is down."""
+        return self.core.my_id
+
+    @property
+    def primary_id(self) -> str:
+        """The id of the primary that this node replicates; empty for a primary.
+
+        Raises RuntimeError if the node is down.
+        """
+        primary = self.core.state.myself.primary
+        return primary.node_id if primary is not None else ""
+
+    @property
+    def slots(self) -> list[tuple[int, int]]:
+        """The slots that the node owns, as ranges: pairs of a first and a last slot.
+
+        This is the node's own view. Raises RuntimeError if the node is down.
+        """
+        return list(ranges(self.core.state.myself.slots))
+
+    def client(self, **options: Any) -> Redis:
+        """An asynchronous redis-py client of this node alone, which raises `MovedError` for a redirection.
+
+        Takes the options of `redis.asyncio.Redis`. The server's password is set already.
+        """
+        from redis.asyncio import cluster
+
+        client = super().client(**options)
+        raise_cluster_errors(client, getattr(cluster, "ClusterParser", None))
+        return client
+
+
+def slot_of(key: str | bytes | int) -> int:
+    """Return the slot of a key, or a slot given by its number.
+
+    Raises ValueError for a number that is not a slot.
+    """
+    if isinstance(key, int):
+        if key not in range(SLOT_COUNT):
+            raise ValueError(f"there is no slot {key}: they are 0 to {SLOT_COUNT - 1}")
+        return key
+    return key_slot(key.encode() if isinstance(key, str) else key)
+
+
+def view_of(node: ClusterNode) -> frozenset[tuple[str, str, bytes]]:
+    """All nodes of the cluster as `node` sees them: the id, the id of the primary, and the slots of each."""
+    return frozenset((name, primary, bytes(slots)) for name, (primary, slots) in state_of(node).view.items())

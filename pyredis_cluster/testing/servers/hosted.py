@@ -1,0 +1,219 @@
+"""The base class of test servers, clusters and sentinel groups, which run during a `with` block."""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Sequence
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.deployment.control.requests import Requests
+from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.ports import PortReservation
+from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loops import running_loop
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
+from pyredis_cluster.testing.servers.node import Node, Surroundings
+from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.server.tls.certificates import Certificates
+
+_NodeT = TypeVar("_NodeT", bound=Node)
+
+_STARTS_TRIED = 5
+_COMPLAINTS_SHOWN = 10
+
+
+class _InTest(Place[_NodeT]):
+    """The place of nodes in a test's process."""
+
+    def __init__(self, surroundings: Surroundings, new_node: Callable[[], _NodeT]) -> None:
+        self.timeline, self.random = surroundings.timeline, surroundings.random
+        self.clock, self.movable = surroundings.time, surroundings.movable
+        self._log = surroundings.log
+        self._new_node = new_node
+
+    def new_node(self) -> _NodeT:
+        return self._new_node()
+
+    async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
+        try:
+            await start()
+        except TimeoutError as error:
+            # Most likely the configuration keeps replicas from connecting, and the logs say why.
+            complaints = [line for line in self._log if " # " in line][-_COMPLAINTS_SHOWN:]
+            raise TimeoutError("\n".join(["the nodes were not ready in time", *complaints])) from error
+
+
+class Hosted(ABC, Generic[_NodeT]):
+    """Servers of a test that start and end together.
+
+    They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
+    free, too. Random decisions inside the servers follow from `seed`. With `tls`, all connections use TLS.
+    """
+
+    def __init__(
+        self,
+        count: int,
+        *,
+        ports: Sequence[int] | None,
+        seed: int | None,
+        with_bus: bool = False,
+        tls: bool = False,
+    ) -> None:
+        if ports is not None and len(ports) != count:
+            raise ValueError(f"{count} ports are needed, one a server, not {len(ports)}")
+        self._count = count
+        self._ports = ports
+        self._with_bus = with_bus
+        self._seed = seed
+        self._tls = tls
+        self._certificates: TemporaryDirectory[str] | None = None
+        self._reservations: list[PortReservation] = []
+        self._surroundings: Surroundings | None = None
+        self._deployment: Deployment[_NodeT] | None = None
+
+    @abstractmethod
+    def _deploy(self, place: Place[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
+        """The deployment of nodes on these ports, which are not started yet."""
+
+    @abstractmethod
+    def _new_node(self, port: int) -> _NodeT:
+        """A server that is added later."""
+
+    @property
+    def deployment(self) -> Deployment[_NodeT]:
+        """The life cycle of the servers. Raises RuntimeError if they are not started."""
+        if self._deployment is None:
+            raise RuntimeError("the servers are not started")
+        return self._deployment
+
+    @property
+    def nodes(self) -> list[_NodeT]:
+        """All servers, in the order in which they were created."""
+        return self._deployment.nodes if self._deployment is not None else []
+
+    async def reset(self) -> None:
+        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+
+        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
+        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
+        fails.
+        """
+        await self.deployment.reset()
+
+    async def start(self) -> None:
+        """Start all servers and wait until they are ready. Raises StartError with the reason."""
+        tries = _STARTS_TRIED if self._ports is None else 1
+        while True:
+            self._surroundings = Surroundings(running_loop(), seed=self._seed)
+            if self._tls:
+                self._surroundings.certificates = self._create_certificates()
+            tries -= 1
+            try:
+                place = _InTest(self._surroundings, lambda: self._new_node(self._free_ports(1)[0]))
+                deployment = self._deployment = self._deploy(
+                    place, self._ports or self._free_ports(self._count)
+                )
+                perform = Operations(deployment).perform
+                self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
+                EVERYWHERE.groups.add(self)
+                await deployment.start()
+            except StartError as error:
+                reasons = [line for node in self.nodes for line in node.log if " # " in line]
+                self._end()
+                # Another process may have taken a free port before the server could listen on it: try other
+                # ports.
+                if not tries:
+                    raise StartError("\n".join(reasons)) from error
+            except BaseException:
+                self._end()
+                raise
+            else:
+                return
+
+    def _create_certificates(self) -> Certificates:
+        # Imported here, as most tests need no certificates.
+        from pyredis_cluster.server.tls.certificates import create_certificates
+
+        self._certificates = TemporaryDirectory(prefix="pyredis-cluster-tls-")
+        return create_certificates(self._certificates.name)
+
+    async def stop(self) -> None:
+        """End all servers without saving anything."""
+        self._end()
+        # Let closed sockets and cancelled tasks finish before the test goes on.
+        await asyncio.sleep(0)
+
+    def __exit__(self, *error: object) -> None:
+        try:
+            if self._surroundings is not None:
+                self._surroundings.clients.disconnect()
+        finally:
+            SHARED.stop(self)
+
+    def heal(self) -> None:
+        """End all faults, partitions and pauses of all nodes."""
+        if self._deployment is not None:
+            at_once(self._deployment.heal())
+
+    @property
+    def surroundings(self) -> Surroundings:
+        """What the servers share: event loop, network, clock and log.
+
+        Raises RuntimeError if they are not started.
+        """
+        if self._surroundings is None:
+            raise RuntimeError("the servers are not started")
+        return self._surroundings
+
+    @property
+    def clock(self) -> Clock:
+        """The clock of all servers, which a test can move. Raises RuntimeError if they are not started."""
+        return self.surroundings.time
+
+    @property
+    def events(self) -> list[Event]:
+        """The latest events of all servers, oldest first, such as failures, votes and error replies."""
+        return list(self.surroundings.timeline.events)
+
+    @property
+    def story(self) -> str:
+        """The latest events of all servers as text, one line for each."""
+        return str(self.surroundings.timeline)
+
+    @property
+    def log(self) -> str:
+        """The latest lines of the logs of all servers. Each line begins with the port of its server."""
+        return "\n".join(self.surroundings.log)
+
+    def _free_ports(self, count: int) -> list[int]:
+        loop = self.surroundings.loop
+        if isinstance(loop, ProgramLoop):
+            return loop.free_ports(count)
+        self._reservations.append(PortReservation(count, with_bus=self._with_bus))
+        return self._reservations[-1].ports
+
+    def _end(self) -> None:
+        EVERYWHERE.groups.discard(self)
+        for node in self.nodes:
+            node.stop(save=False)
+        if self._deployment is not None:
+            self._deployment.has_ended, self._deployment = True, None
+        for reservation in self._reservations:
+            reservation.close()
+        self._reservations.clear()
+        if self._certificates is not None:
+            self._certificates.cleanup()
+            self._certificates = None
+        if self._surroundings is not None:
+            self._surroundings.close()
+            self._surroundings = None

@@ -1,0 +1,49 @@
+"""Shows a tool, such as the cluster check, the requests of all test servers of this process."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakSet
+
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loops import current_loop
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.interfaces.interceptor import Interceptor
+    from pyredis_cluster.testing.servers.hosted import Hosted
+
+
+class Interception:
+    """The running groups of servers, and the interceptors that each of their servers has."""
+
+    def __init__(self) -> None:
+        self.groups: WeakSet[Hosted[Any]] = WeakSet()
+        self.interceptors: tuple[Interceptor, ...] = ()
+
+    @contextlib.contextmanager
+    def by(self, interceptor: Interceptor) -> Iterator[None]:
+        """A context in which `interceptor` gets the requests of all servers, also of those started later."""
+        self._set((*self.interceptors, interceptor))
+        try:
+            yield
+        finally:
+            self._set(tuple(each for each in self.interceptors if each is not interceptor))
+
+    def _set(self, interceptors: tuple[Interceptor, ...]) -> None:
+        self.interceptors = interceptors
+        for group in list(self.groups):
+            loop = group.surroundings.real_loop
+            if SHARED.runs(loop) and current_loop() is not loop:
+                SHARED.call(self._install, group)
+            else:
+                self._install(group)
+
+    def _install(self, group: Hosted[Any]) -> None:
+        for server in group.surroundings.servers:
+            server.state.set_interceptors(self.interceptors)
+
+
+EVERYWHERE: Final = Interception()
+"""For all servers of this process: a suite that runs unchanged does not say which ones it starts."""

@@ -1,0 +1,298 @@
+"""One server of a test: an object that stays valid while the server ends and starts again."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+from collections import deque
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.config.config import Config
+from pyredis_cluster.deployment.cluster.membership import replace_standalone
+from pyredis_cluster.deployment.environment import url_of
+from pyredis_cluster.deployment.events.timeline import Event, Timeline
+from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
+from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.server.log import FileWriter, Log
+from pyredis_cluster.server.net.network import Network
+from pyredis_cluster.server.server import Server as RunningServer
+from pyredis_cluster.testing.clients.open_clients import OpenClients
+from pyredis_cluster.testing.direct.loop import OpenLoop
+from pyredis_cluster.testing.direct.network import DirectNetwork
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
+from pyredis_cluster.testing.settings import (
+    DirectiveValue,
+    directive_text,
+    password_in,
+    refuse_process_directives,
+    set_directives,
+    with_real_names,
+)
+from pyredis_cluster.testing.simulation.disk import SimulatedDisk
+from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
+from pyredis_cluster.testing.simulation.programs import NoPrograms
+
+if TYPE_CHECKING:
+    from redis.asyncio import Redis
+
+    from pyredis_cluster.execution.interfaces.control import Control
+    from pyredis_cluster.server.tls.certificates import Certificates
+    from pyredis_cluster.system import Clock as ServerClock
+    from pyredis_cluster.system import Disk, Programs
+
+_LINES_KEPT = 1000
+HOST = "127.0.0.1"
+
+
+class RealFilesError(RuntimeError):
+    """A server cannot return to its first state, because its files are in a directory of the user."""
+
+
+class Surroundings:
+    """What the servers of one test share: event loop, network, clock, random numbers and log."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, *, seed: int | None = None) -> None:
+        self.loop = self.real_loop = loop
+        self.random = random.Random(seed)
+        self.servers: list[RunningServer] = []
+        """The servers that were started. Stopped servers may have been removed from the list."""
+        self.programs: Programs | None = None
+        """Runs the scripts of sentinels. If this is None, they run as real processes."""
+        self.movable: MovableLoop | None = None
+        """None in virtual time."""
+        if isinstance(loop, ProgramLoop):
+            self.network: Network = loop.network
+            self.clock: ServerClock = loop.clock
+            self.servers = loop.servers
+            self.programs = NoPrograms()
+            self.time = Clock(loop, self.clock, self.servers)
+            if seed is None:
+                self.random = loop.random
+        else:
+            self.movable = movable = MovableLoop(loop)
+            self.network = DirectNetwork(loop, self._crash) if isinstance(loop, OpenLoop) else Network(loop)
+            # Network faults, such as latency, also use the servers' clock.
+            self.loop = self.network.loop = movable.for_servers
+            self.clock = MovableClock(movable)
+            self.time = Clock(movable, self.clock, self.servers)
+        self.log: deque[str] = deque(maxlen=_LINES_KEPT)
+        """The latest lines of the logs of all servers. Each line begins with the port of its server."""
+        self.certificates: Certificates | None = None
+        """The certificates for TLS on all connections; None if the connections do not use TLS."""
+        self.control: Control | None = None
+        """Lets the command FAULT act on all servers."""
+        self.clients = OpenClients()
+        self.command_replies: dict[object, dict[str, Any]] = {}
+        """The reply to COMMAND, as each kind of cluster client has parsed it."""
+        self.timeline = Timeline(self.loop.time)
+
+    @property
+    def is_time_moved(self) -> bool:
+        """Whether the servers' time differs from that of the event loop."""
+        return self.movable is not None and self.movable.was_moved
+
+    def _crash(self, error: BaseException) -> None:
+        """End all servers, so that no client sees what an interrupted command has left behind."""
+        for server in list(self.servers):
+            server.log.failure("A command was interrupted. Exiting, because its data may be damaged", error)
+            server.stopping.fail()
+
+    def set_time_back(self) -> None:
+        """Set the servers' time back to that of the event loop. Call this only while no server runs."""
+        if self.movable is not None:
+            self.movable.set_back()
+
+    def close(self) -> None:
+        """Close the network and reset the servers' time. Call this after all servers have ended."""
+        self.network.close()
+        self.set_time_back()
+
+
+class Node(LocalNode):
+    """One server in the test's own process.
+
+    The object stays valid when the server is killed and started again. The server's files are kept in memory,
+    even while it is down. If `directives` has `dir`, they are in that directory of the file system instead.
+    """
+
+    def __init__(
+        self,
+        surroundings: Surroundings,
+        port: int,
+        directives: Mapping[str, DirectiveValue],
+        *,
+        disk: Disk | None = None,
+    ) -> None:
+        self.directives = {"port": port, "bind": HOST, "save": "", **with_real_names(directives)}
+        if surroundings.certificates is not None:
+            self.directives = {
+                **_tls_directives(surroundings.certificates, port),
+                **self.directives,
+                "port": 0,
+            }
+        directory = ""
+        if "dir" in self.directives:
+            self.directives["dir"] = directory = os.path.abspath(directive_text(self.directives["dir"]))
+        super().__init__(client_host(directive_text(self.directives["bind"]).split()), port)
+        self.report_to(surroundings.timeline)
+        self.log: deque[str] = deque(maxlen=_LINES_KEPT)
+        """The latest lines of the server's log."""
+        self.surroundings = surroundings
+        self._disk = disk
+        if isinstance(surroundings.loop, ProgramLoop) and "dir" in self.directives:
+            raise ValueError("in virtual time files are in memory: there is no `dir` to set")
+        if disk is None and "dir" not in self.directives:
+            self._disk = SimulatedDisk(surroundings.loop, sync_s=0)
+        self._directory = directory or os.getcwd()
+        self._log_file: FileWriter | None = None
+
+    @property
+    def url(self) -> str:
+        """The URL for clients, with the server's password if it has one: `redis://:password@host:port`.
+
+        With TLS, it begins with `rediss`.
+        """
+        return url_of(self.host, self.port, "", self.password or "", tls=self.certificates is not None)
+
+    @property
+    def certificates(self) -> Certificates | None:
+        """The paths of the certificates for clients: `ca`, `client` and `client_key`; None without TLS."""
+        return self.surroundings.certificates
+
+    @property
+    def password(self) -> str | None:
+        """The password with which clients sign in; None if they need none.
+
+        This is the present value of `requirepass`, or the password in a `user default` line.
+        """
+        config = self._server.config if self._server is not None else self._configured()
+        changed = config.text("requirepass")
+        if self._server is not None and changed != self._settings["requirepass"]:
+            return changed or None
+        return password_in(config)
+
+    @property
+    def clock(self) -> Clock:
+        """The clock of this server and of all servers that were started with it. A test can move it."""
+        return self.surroundings.time
+
+    def _new_server(self) -> RunningServer:
+        if isinstance(self._disk, SimulatedDisk):
+            self._disk.begin_process()
+        config = self._configured()
+        refuse_process_directives(config)
+        self._settings = dict(config.values)
+        log_file = config.text("logfile")
+        self._log_file = FileWriter(os.path.join(self._directory, log_file)) if log_file else None
+        surroundings = self.surroundings
+        clock = surroundings.clock
+        server = RunningServer(
+            config,
+            surroundings.loop,
+            network=surroundings.network,
+            log=Log(clock, self._keep),
+            clock=clock,
+            random_source=random.Random(surroundings.random.getrandbits(64)),
+            disk=self._disk,
+            programs=surroundings.programs,
+            may_fail=True,
+        )
+        for warning in config.warnings:
+            server.log.warning(warning)
+        server.state.set_interceptors(EVERYWHERE.interceptors)
+        if server.state.faults is not None:
+            server.state.faults.control = surroundings.control
+        servers = surroundings.servers
+        servers[:] = [server for server in servers if not server.stopped.is_set()]
+        servers.append(server)
+        return server
+
+    def _configured(self) -> Config:
+        config = Config()
+        set_directives(config, self.directives)
+        return config
+
+    def _keep(self, data: bytes) -> None:
+        line = data.decode("utf-8", "replace").rstrip("\n")
+        self.log.append(line)
+        if self._log_file is not None:
+            self._log_file(data)
+        self.surroundings.log.append(f"{self.port} {line}")
+
+    @property
+    def events(self) -> list[Event]:
+        """The latest events of this server, oldest first, such as failures, votes and error replies."""
+        return [event for event in self.surroundings.timeline.events if event.node == self.address]
+
+    def _delete_files(self, *, only_snapshot: bool) -> None:
+        if only_snapshot:
+            path = self.server.config.path("dbfilename")
+            if self._disk is not None and self._disk.exists(path):
+                self._disk.remove(path)
+        elif isinstance(self._disk, SimulatedDisk):
+            self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
+        else:
+            raise RealFilesError(f"the files of the server on {self.address} are real ones")
+
+    def _before_kill(self) -> None:
+        if isinstance(self._disk, SimulatedDisk):
+            self._disk.end_process()
+
+    async def replace(self, *, pause_s: float = 0, grace_s: int = 5) -> int:
+        """Simulate the replacement of this server by a hosted Redis service, with maintenance notifications.
+
+        Clients get the notifications MIGRATING, MIGRATED and MOVING; the server keeps its address and data.
+        Writes are paused for `pause_s` seconds. Then clients have `grace_s` seconds to reconnect, after which
+        their old connections are closed. Returns the number of connections closed in this way. Raises
+        CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
+        in a cluster.
+        """
+        if self.server.cluster is not None:
+            raise RuntimeError("a node of a cluster is replaced with `replace_node` of the cluster")
+        return await replace_standalone(self, Schedule(round(1000 * pause_s), grace_s))
+
+    def client(self, **options: Any) -> Redis:
+        """An asynchronous redis-py client of this server.
+
+        Takes the options of `redis.asyncio.Redis`. The password is set already: that of `username` if given,
+        otherwise that of the default user.
+        """
+        from redis.asyncio import Redis
+
+        return Redis(host=self.host, port=self.port, **self.client_options(options))
+
+    def client_options(self, options: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Add the password and the certificates to the options of a redis-py client, unless they are given.
+
+        The password of a `username` is taken from its `user` line in the directives. Certificates are added
+        only with TLS.
+        """
+        needed: dict[str, Any] = {}
+        if options.keys().isdisjoint(("password", "credential_provider")):
+            user = options.get("username") or "default"
+            password = self.password if user == "default" else password_in(self._configured(), user)
+            if password is not None:
+                needed["password"] = password
+        return {**needed, **self.tls_options(options), **options}
+
+    def tls_options(self, options: Mapping[str, Any]) -> dict[str, Any]:
+        """The TLS options for a redis-py client; none without TLS, or if `options` already has some."""
+        files = self.certificates
+        if files is None or any(name.startswith("ssl") for name in options):
+            return {}
+        return {
+            "ssl": True,
+            "ssl_ca_certs": files.ca,
+            "ssl_certfile": files.client,
+            "ssl_keyfile": files.client_key,
+        }
+
+
+def _tls_directives(certificates: Certificates, port: int) -> dict[str, DirectiveValue]:
+    """The directives with which a server uses TLS for everything."""
+    return {"tls-port": port, "tls-cluster": True, "tls-replication": True, **certificates.directives}

@@ -1,0 +1,314 @@
+"""A primary, its replicas, and the sentinels that watch them, in the test's own process."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, cast
+
+from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.shapes.replicated import Replicated
+from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.protocol.words import quote_word
+from pyredis_cluster.sentinel.initial_config import known_lines
+from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
+from pyredis_cluster.testing.servers.hosted import Hosted
+from pyredis_cluster.testing.servers.node import Node
+from pyredis_cluster.testing.settings import (
+    DirectiveValue,
+    directive_text,
+    set_password_of_replicas,
+    with_real_names,
+    with_version,
+)
+
+if TYPE_CHECKING:
+    from redis.asyncio import Redis
+    from redis.asyncio.sentinel import Sentinel
+
+    from pyredis_cluster.deployment.data.snapshot import Data
+
+_PACE_MS = 200
+_ID_COUNT = 16**40
+_NOT_TO_SET = {"dir": "their files are in memory", "port": "there is `ports` for them"}
+_OF_MASTER = {
+    "down-after-milliseconds",
+    "failover-timeout",
+    "parallel-syncs",
+    "notification-script",
+    "client-reconfig-script",
+    "auth-pass",
+    "auth-user",
+    "master-reboot-down-after-period",
+    "primary-reboot-down-after-period",
+}
+_OF_ALL = {
+    "announce-ip",
+    "announce-port",
+    "deny-scripts-reconfig",
+    "sentinel-user",
+    "sentinel-pass",
+    "resolve-hostnames",
+    "announce-hostnames",
+}
+
+
+class SentinelGroup(Hosted[Node]):
+    """A primary with replicas in sync and sentinels that agree on it, ready when the `with` block begins.
+
+        async with SentinelGroup(replicas=2, sentinels=3, quorum=2) as group:
+            client = group.client()
+            group.primary.kill()
+            await group.wait_ready()
+
+    Outside a running event loop write `with`: `group` is then a `BlockingSentinelGroup`, whose methods need
+    no `await`.
+
+    `config` has directives of redis.conf for the servers. `sentinel_config` has directives for the sentinels,
+    and options of their `sentinel` lines, such as `parallel-syncs`. `nodes` and `ports` have the primary
+    first, then its replicas, then the sentinels. With `tls`, all of them use TLS only, and the clients have a
+    certificate (`pip install 'pyredis-cluster[tls]'`).
+
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
+
+    With `sentinels=0` there are only a primary and its replicas. Connect with `primary.client()` then.
+
+    A failover begins when `quorum` sentinels have not reached the primary for `down_after_ms`. From 1000 up,
+    the outage lasts as long as with real sentinels. Below that they check the servers at least five times a
+    second, so that failovers are fast.
+
+    Raises ValueError for a wrong number of ports, for a directive that does not exist, and for the directives
+    `dir` and `port`. The `with` block raises ValueError for a refused value of a directive, ConfigFileError
+    for one in a `sentinel` line, StartError if a node cannot start, and TimeoutError if the nodes are not
+    ready in time.
+    """
+
+    def __init__(
+        self,
+        *,
+        replicas: int = 2,
+        sentinels: int = 3,
+        quorum: int = 2,
+        master_name: str = "mymaster",
+        down_after_ms: int = 1000,
+        config: Mapping[str, DirectiveValue] | None = None,
+        sentinel_config: Mapping[str, DirectiveValue] | None = None,
+        ports: Sequence[int] | None = None,
+        seed: int | None = None,
+        tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        modules: str | None = None,
+    ) -> None:
+        super().__init__(1 + replicas + sentinels, ports=ports, seed=seed, tls=tls)
+        self.master_name = master_name
+        self._replica_count = replicas
+        self._sentinel_count = sentinels
+        self._quorum = quorum
+        self._directives = {
+            "repl-diskless-sync-delay": 0,
+            **with_version(config, redis_version, valkey_version, modules),
+        }
+        set_password_of_replicas(self._directives)
+        self._pace_ms = min(down_after_ms, _PACE_MS)
+        self._sentinel_directives = with_version({}, redis_version, valkey_version)
+        self._sentinel_options: dict[str, DirectiveValue] = {
+            "down-after-milliseconds": down_after_ms,
+            "failover-timeout": 10 * down_after_ms,
+        }
+        for name, value in (sentinel_config or {}).items():
+            option = name.replace("_", "-")
+            if option in _OF_MASTER or option in _OF_ALL:
+                self._sentinel_options[option] = value
+            else:
+                self._sentinel_directives.update(with_real_names({name: value}))
+        for name, reason in _NOT_TO_SET.items():
+            if name in self._directives or name in self._sentinel_directives:
+                raise ValueError(f"{name} of servers with sentinels cannot be set: {reason}")
+        # A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1. So it has to
+        # announce the address on which it listens.
+        if "bind" in self._directives:
+            self._directives.setdefault("replica-announce-ip", _host_of(self._directives))
+        if "bind" in self._sentinel_directives:
+            self._sentinel_options.setdefault("announce-ip", _host_of(self._sentinel_directives))
+        if "masterauth" in self._directives:
+            self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
+
+    def _deploy(self, place: Place[Node], ports: Sequence[int]) -> Replicated[Node]:
+        surroundings = self.surroundings
+        server_ports, sentinel_ports = ports[: 1 + self._replica_count], ports[1 + self._replica_count :]
+        primary_port = server_ports[0]
+        servers = [self._new_node(primary_port)]
+        for port in server_ports[1:]:
+            directives = {**self._directives, "replicaof": f"{servers[0].host} {primary_port}"}
+            servers.append(ConfiguredNode(surroundings, port, directives))
+        ids = [f"{surroundings.random.randrange(_ID_COUNT):040x}" for _ in sentinel_ports]
+        sentinels = []
+        for port, my_id in zip(sentinel_ports, ids, strict=True):
+            sentinel = SentinelNode(surroundings, port, self._sentinel_directives, (), pace_ms=self._pace_ms)
+            lines = known_lines(
+                self.master_name,
+                servers[0].host,
+                primary_port,
+                self._quorum,
+                server_ports[1:],
+                [pair for pair in zip(ids, sentinel_ports, strict=True) if pair[0] != my_id],
+                my_id,
+                sentinel_host=sentinel.host,
+            )
+            sentinel.set_lines(lines + self._option_lines())
+            sentinels.append(sentinel)
+        return Replicated(place, servers, sentinels)
+
+    def _new_node(self, port: int) -> ConfiguredNode:
+        return ConfiguredNode(self.surroundings, port, self._directives)
+
+    @property
+    def _group(self) -> Replicated[Any]:
+        return cast("Replicated[Any]", self.deployment)
+
+    @property
+    def servers(self) -> list[ConfiguredNode]:
+        """The original primary, then its replicas. Their roles may have changed, and they may be down."""
+        return self._group.servers if self.nodes else []
+
+    @property
+    def sentinels(self) -> list[SentinelNode]:
+        """All sentinels, also those that are down."""
+        return self._group.sentinels if self.nodes else []
+
+    def _option_lines(self) -> list[str]:
+        return [
+            f"sentinel {name} {self.master_name + ' ' if name in _OF_MASTER else ''}"
+            + quote_word(directive_text(value).encode("utf-8", "surrogateescape")).decode()
+            for name, value in self._sentinel_options.items()
+        ]
+
+    def snapshot(self) -> Data:
+        """Copy the keys of the primary with their remaining time to live. O(data).
+
+        Pass the result to `restore`. The snapshot does not contain the roles of the servers. Raises
+        LookupError if no primary runs.
+        """
+        return self.primary.snapshot()
+
+    async def restore(self, snapshot: Data) -> None:
+        """Replace the data of the primary with that of a snapshot, and wait until the replicas have it.
+
+        O(data). Raises LookupError if no primary runs, and TimeoutError if the replicas take too long.
+        """
+        await self._group.restore(snapshot)
+
+    async def add_node(self) -> ConfiguredNode:
+        """Start another replica, which may still be copying the data (see `wait_ready`). Returns it.
+
+        Raises LookupError if no primary runs, and StartError.
+        """
+        node: ConfiguredNode = await self._group.add_node()
+        return node
+
+    async def remove_node(self, node: Node) -> None:
+        """Kill a replica or a sentinel, and let the sentinels forget it.
+
+        Raises ValueError for the primary.
+        """
+        await self._group.remove_node(node)
+
+    async def __aenter__(self) -> SentinelGroup:
+        await self.start()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.stop()
+
+    def __enter__(self) -> BlockingSentinelGroup:
+        SHARED.start(self)
+        return BlockingSentinelGroup(self, SHARED)
+
+    @property
+    def primary(self) -> ConfiguredNode:
+        """The running primary. Raises LookupError if there is none.
+
+        If there are two after a partition, it is the one that more sentinels name to clients.
+        """
+        primary: ConfiguredNode = at_once(self._group.primary())
+        return primary
+
+    @property
+    def replicas(self) -> list[ConfiguredNode]:
+        """The servers that run and are replicas."""
+        return [server for server in self.servers if server.is_replica]
+
+    @property
+    def addresses(self) -> list[tuple[str, int]]:
+        """The host and port of each server, without the sentinels."""
+        return [(server.host, server.port) for server in self.servers]
+
+    @property
+    def sentinel_addresses(self) -> list[tuple[str, int]]:
+        """The host and port of each sentinel, in the form that clients take."""
+        return [(sentinel.host, sentinel.port) for sentinel in self.sentinels]
+
+    def client(self, **options: Any) -> Redis:
+        """An asynchronous redis-py client that always asks the sentinels for the primary.
+
+        Takes the options of `redis.asyncio.Redis`. The passwords are set already.
+        """
+        from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient
+
+        client: Redis = self.sentinel_client().master_for(
+            self.master_name, redis_class=AsyncPrimaryClient, **options
+        )
+        return client
+
+    def sentinel_client(self, **options: Any) -> Sentinel:
+        """An asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
+
+        Takes the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
+        """
+        from redis.asyncio.sentinel import Sentinel
+
+        return Sentinel(self.sentinel_addresses, **self.sentinel_client_options(options))
+
+    def sentinel_client_options(self, options: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Add passwords and certificates for servers and sentinels to options of a redis-py `Sentinel`."""
+        options = dict(self.servers[0].client_options(options))
+        if not self.sentinels:
+            return options
+        given = options.get("sentinel_kwargs")
+        if given is None:
+            # As redis-py does by default, connect to sentinels with the same `socket_` options as to servers.
+            given = {name: value for name, value in options.items() if name.startswith("socket_")}
+        options["sentinel_kwargs"] = self.sentinels[0].client_options(given)
+        return options
+
+    def partition(self, some: Iterable[Node], others: Iterable[Node], *, one_way: bool = False) -> None:
+        """Let no data pass between two groups of servers and sentinels.
+
+        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
+        sent arrives after `heal`. Clients still reach all nodes.
+        """
+        at_once(self._group.partition(list(some), list(others), one_way=one_way))
+
+    async def fail_over(self, limit_s: float = 60.0) -> None:
+        """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
+
+        Raises LookupError if no primary runs, `hiredis.ReplyError` if the sentinel refuses, and TimeoutError
+        after `limit_s` seconds.
+        """
+        await self._group.fail_over(None, force=False, limit_s=limit_s)
+
+    async def wait_ready(self, limit_s: float = 60.0) -> None:
+        """Wait until the sentinels agree on a primary, and all other servers are replicas in sync with it.
+
+        Nodes that are down or paused are ignored. Raises TimeoutError, which names the reason, after
+        `limit_s` seconds.
+        """
+        await self._group.wait_ready(limit_s)
+
+
+def _host_of(directives: Mapping[str, DirectiveValue]) -> str:
+    return client_host(directive_text(directives["bind"]).split())

@@ -1,0 +1,97 @@
+"""One server in the test's own process."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+
+from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.shapes.single import Deployment
+from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.testing.handles.blocking import BlockingServer
+from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.hosted import Hosted
+from pyredis_cluster.testing.servers.node import Node
+from pyredis_cluster.testing.settings import DirectiveValue, with_version
+
+
+class ServerNode(Node):
+    """The node of a `Server`."""
+
+    deployment: Deployment[ServerNode]
+
+    @property
+    def story(self) -> str:
+        """The latest events of this server as text, one line for each."""
+        return str(self.surroundings.timeline)
+
+    def heal(self) -> None:
+        """End all faults and the pause of this server."""
+        if self.is_up:
+            self.end_faults()
+
+    async def reset(self) -> None:
+        """Return to the state after the start: a primary without data, with its original configuration."""
+        await self.deployment.reset()
+
+
+class Server(Hosted[ServerNode]):
+    """A server that accepts clients while a `with` block runs.
+
+        async with Server(config={"maxmemory": "10mb"}) as server:
+            await server.client().set("key", "value")
+
+    `server` is a node. Outside a running event loop write `with`: `server` is then a `BlockingServer`, whose
+    methods need no `await`. `config` has directives of redis.conf, `port` defaults to a free one, and random
+    decisions inside the server follow from `seed`. With `tls`, the server accepts only TLS connections, and
+    `client` has a certificate (`pip install 'pyredis-cluster[tls]'`).
+
+    `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
+    `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
+
+    Raises ValueError for a directive that does not exist, for `port` in `config`, and for a `dir` that does
+    not exist. The `with` block raises ValueError for a refused value of a directive, and StartError if the
+    server cannot start.
+    """
+
+    def __init__(
+        self,
+        *,
+        config: Mapping[str, DirectiveValue] | None = None,
+        port: int | None = None,
+        seed: int | None = None,
+        tls: bool = False,
+        redis_version: str | None = None,
+        valkey_version: str | None = None,
+        modules: str | None = None,
+    ) -> None:
+        super().__init__(1, ports=[port] if port else None, seed=seed, tls=tls)
+        self._directives = with_version(config, redis_version, valkey_version, modules)
+        if "port" in self._directives:
+            raise ValueError("there is `port` for the port of a server")
+        directory = self._directives.get("dir")
+        if directory is not None and not os.path.isdir(str(directory)):
+            raise ValueError(f"dir {str(directory)!r}: no such directory")
+
+    def _deploy(self, place: Place[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
+        node = self._new_node(ports[0])
+        node.deployment = Deployment(place, [node])
+        return node.deployment
+
+    def _new_node(self, port: int) -> ServerNode:
+        return ServerNode(self.surroundings, port, self._directives)
+
+    def reset_at_once(self) -> bool:
+        """Do what `reset` does if that needs no waiting. Returns whether it was done."""
+        return at_once(self.deployment.clear())
+
+    async def __aenter__(self) -> ServerNode:
+        await self.start()
+        return self.nodes[0]
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.stop()
+
+    def __enter__(self) -> BlockingServer:
+        SHARED.start(self)
+        return BlockingServer(self.nodes[0], SHARED)

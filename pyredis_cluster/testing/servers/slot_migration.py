@@ -1,0 +1,29 @@
+"""The migration of a slot as a test in Python sees it: by MIGRATE, with the errors of redis-py."""
+
+from __future__ import annotations
+
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+from pyredis_cluster.testing.servers.cluster_node import ClusterNode
+
+_KEYS_AT_ONCE = 100
+_TIMEOUT_MS = 10_000
+
+
+class SlotMigration(MigrationSteps[ClusterNode]):
+    """The migration of one slot from the node `source` to the node `target`.
+
+    The steps are those of `redis-cli --cluster reshard`, with the same commands. A test may stop after any of
+    them. If keys cannot be moved, `redis.ResponseError` or `redis.ConnectionError` is raised.
+    """
+
+    async def _transfer(self, keys: list[bytes], index: int) -> None:
+        async with self.source.client(db=index) as client:
+            for at in range(0, len(keys), _KEYS_AT_ONCE):
+                await client.migrate(
+                    self.target.host,
+                    self.target.port,
+                    keys[at : at + _KEYS_AT_ONCE],
+                    destination_db=index,
+                    timeout=_TIMEOUT_MS,
+                    auth=self.target.password,
+                )

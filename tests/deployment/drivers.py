@@ -1,0 +1,176 @@
+"""The same operations on a deployment, through Python and through FAULT. Nodes are named by their ports."""
+
+from tests.support.wire import RawClient, parse
+
+
+class RefusedError(Exception):
+    """The deployment cannot do what was asked."""
+
+
+def ask(port, *words):
+    """The value of a reply. Raises RefusedError for an error reply."""
+    with RawClient(port, timeout_s=90) as client:
+        return value_of(client.call(*words))
+
+
+def value_of(raw):
+    reply = parse(raw)
+    if reply.kind == "-":
+        raise RefusedError(reply.value.decode())
+    return [each.value for each in reply.items] if reply.kind == "*" else reply.value
+
+
+class ByFault:
+    """Sends FAULT to the node on `port`. `ports` are those of the nodes at the start."""
+
+    def __init__(self, ports):
+        self.ports, self.port = ports, ports[0]
+
+    def fault(self, *words):
+        return ask(self.port, "FAULT", *words)
+
+    def kill(self, port):
+        self.fault("NODE", port, "KILL")
+
+    def stop(self, port, save):
+        self.fault("NODE", port, "STOP", "SAVE" if save else "NOSAVE")
+
+    def start(self, port):
+        self.fault("NODE", port, "START")
+
+    def restart(self, port):
+        self.fault("NODE", port, "REBOOT")
+
+    def pause(self, port):
+        self.fault("NODE", port, "PAUSE")
+
+    def resume(self, port):
+        self.fault("NODE", port, "RESUME")
+
+    def add(self, primary):
+        return int(self.fault("ADD", "REPLICAOF", primary))
+
+    def remove(self, port):
+        self.fault("NODE", port, "REMOVE")
+
+    def replace(self, port):
+        return int(self.fault("NODE", port, "REPLACE", "GRACE", 1)[1])
+
+    def fail_over(self, port):
+        self.fault("FAILOVER", *[port] * bool(port))
+
+    def migrate(self, slot, port, part=None, atomic=False):
+        options = ["PART", part] * (part is not None) + ["ATOMIC"] * atomic
+        self.fault("MIGRATE", "SLOT", slot, slot, "TO", port, *options)
+
+    def partition(self, port, other):
+        self.fault("PARTITION", port, "FROM", other)
+
+    def heal(self):
+        self.fault("HEAL", "ALL")
+
+    def advance(self, seconds):
+        self.fault("CLOCK", "ADVANCE", 1000 * seconds)
+
+    def freeze(self, on):
+        self.fault("CLOCK", "FREEZE" if on else "UNFREEZE")
+
+    def reset(self):
+        self.fault("RESET")
+
+    def snapshot(self):
+        self.fault("SNAPSHOT", "saved")
+
+    def restore(self):
+        self.fault("RESTORE", "saved")
+
+    def wait(self):
+        self.fault("WAIT")
+
+    def events(self):
+        return b"\n".join(self.fault("EVENTS")).decode()
+
+
+class ByPython:
+    """Calls the methods of a blocking handle."""
+
+    def __init__(self, handle):
+        self._handle = handle
+        self.ports = [node.port for node in self._nodes()]
+        self._is_cluster = hasattr(handle, "move_slots")
+
+    def _nodes(self):
+        return getattr(self._handle, "nodes", [self._handle])
+
+    def _node(self, port):
+        return next(node for node in self._nodes() if node.port == port)
+
+    def kill(self, port):
+        self._node(port).kill()
+
+    def stop(self, port, save):
+        self._node(port).stop(save=save)
+
+    def start(self, port):
+        self._node(port).start()
+
+    def restart(self, port):
+        self._node(port).restart()
+
+    def pause(self, port):
+        self._node(port).pause()
+
+    def resume(self, port):
+        self._node(port).resume()
+
+    def add(self, primary):
+        return self._handle.add_node(**{"replica_of": self._node(primary)} if self._is_cluster else {}).port
+
+    def remove(self, port):
+        try:
+            self._handle.remove_node(self._node(port))
+        except ValueError as error:
+            raise RefusedError(str(error)) from error
+
+    def replace(self, port):
+        if self._is_cluster:
+            return self._handle.replace_node(self._node(port), grace_s=1).port
+        self._node(port).replace(grace_s=1)
+        return port
+
+    def fail_over(self, port):
+        self._handle.fail_over(*[self._node(port)] if port else [])
+
+    def migrate(self, slot, port, part=None, atomic=False):
+        if part is None:
+            self._handle.move_slots([slot], self._node(port), atomic=atomic)
+        else:
+            self._handle.half_migrate(slot, self._node(port), moved=part, atomic=atomic)
+
+    def partition(self, port, other):
+        self._handle.partition([self._node(port)], [self._node(other)])
+
+    def heal(self):
+        self._handle.heal()
+
+    def advance(self, seconds):
+        self._handle.clock.advance(seconds)
+
+    def freeze(self, on):
+        self._handle.clock.freeze() if on else self._handle.clock.unfreeze()
+
+    def reset(self):
+        self._handle.reset()
+
+    def snapshot(self):
+        self._saved = self._handle.snapshot()
+
+    def restore(self):
+        self._handle.restore(self._saved)
+
+    def wait(self):
+        if len(self.ports) > 1:  # One server is ready when `start` returns.
+            self._handle.wait_ready()
+
+    def events(self):
+        return self._handle.story

@@ -1,0 +1,246 @@
+"""One life cycle for each shape: through Python and through FAULT, in one process and in several."""
+
+import contextlib
+import typing
+
+import pytest
+
+from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.execution.interfaces.control import Operation
+from tests.deployment.drivers import ByFault, ByPython, RefusedError, ask
+from tests.support.program import wait_until
+from tests.support.up import up_with_faults
+from tests.support.wire import ConnectionClosedError, RawClient
+
+pytestmark = pytest.mark.slow
+
+CONFIG = {"maint-notifications": "yes", "redis-version": "8.6", "modules": "none"}
+SHAPES = {
+    "server": (Server, {}, "--standalone"),
+    "replicas": (SentinelGroup, {"replicas": 2, "sentinels": 0}, "--standalone --replicas 2"),
+    "sentinels": (SentinelGroup, {"replicas": 2, "sentinels": 1, "quorum": 1}, "--sentinels 1 --replicas 2"),
+    "cluster": (Cluster, {"primaries": 2}, "--primaries 2"),
+}
+"""In all but the first, the third node is a replica of the first one, which has the key `b`."""
+WAYS = ["python", "fault", *(pytest.param(way, marks=pytest.mark.long) for way in ("up", "processes"))]
+SLOT_OF_B = 3300
+
+
+def shapes(*names):
+    """Run a test on these shapes only."""
+    return pytest.mark.shapes(*names)
+
+
+def pytest_generate_tests(metafunc):
+    if "running" in metafunc.fixturenames:
+        marker = metafunc.definition.get_closest_marker("shapes")
+        metafunc.parametrize("shape", marker.args if marker else SHAPES, indirect=True)
+        metafunc.parametrize("way", WAYS, indirect=True)
+
+
+@pytest.fixture
+def shape(request):
+    return request.param
+
+
+@pytest.fixture
+def way(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    """Returns the driver of a deployment. Each is started once, and reset for the next test."""
+    drivers = {}
+
+    def driver_of(shape, way):
+        kind, options, words = SHAPES[shape]
+        if (shape, way) in drivers:
+            drivers[shape, way].reset()
+        elif way in ("python", "fault"):
+            handle = stack.enter_context(kind(**options, config={**CONFIG, "enable-fault-command": "yes"}))
+            driver = ByPython(handle)
+            drivers[shape, way] = driver if way == "python" else ByFault(driver.ports)
+        else:
+            words = words.split() + ["--processes"] * (way == "processes")
+            words += [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
+            _, ports = stack.enter_context(up_with_faults(tmp_path_factory.mktemp("up"), *words))
+            drivers[shape, way] = ByFault(ports)
+        return drivers[shape, way]
+
+    with contextlib.ExitStack() as stack:
+        yield driver_of
+
+
+@pytest.fixture
+def nodes(running, shape, way):
+    return running(shape, way)
+
+
+several = shapes("replicas", "sentinels", "cluster")
+
+
+def role(port):
+    return ask(port, "ROLE")[0]
+
+
+def is_down(port):
+    try:
+        RawClient(port).close()
+    except OSError:
+        return True
+    return False
+
+
+def copy_on(replica):
+    with RawClient(replica) as client:
+        client.call("READONLY")
+        return client.call("GET", "b")
+
+
+def write(nodes, value):
+    with RawClient(nodes.ports[0]) as client:
+        assert client.call("SET", "b", value) == b"+OK\r\n"
+
+
+def test_each_operation_has_its_method():
+    assert all(hasattr(Operations, f"_{name}") for name in typing.get_args(Operation))
+
+
+def test_a_reset_removes_data_settings_and_faults_and_keeps_clients(nodes):
+    first = nodes.ports[0]
+    with RawClient(first) as client:
+        write(nodes, "1")
+        client.call("CONFIG", "SET", "maxmemory", "9mb")
+        client.call("FAULT", "REPLY", "ERROR", "BUSY later", "COMMAND", "get")
+        nodes.reset()
+        assert client.call("GET", "b") == b"$-1\r\n"
+    assert ask(first, "CONFIG", "GET", "maxmemory") == [b"maxmemory", b"0"]
+
+
+def test_a_snapshot_brings_the_data_back(nodes):
+    write(nodes, "kept")
+    nodes.snapshot()
+    write(nodes, "changed")
+    nodes.restore()
+    assert ask(nodes.ports[0], "GET", "b") == b"kept"
+    assert len(nodes.ports) == 1 or b"kept" in copy_on(nodes.ports[2])
+
+
+def test_an_orderly_restart_keeps_the_data(nodes):
+    first = nodes.ports[0]
+    write(nodes, "kept")
+    ask(first, "CONFIG", "SET", "save", "3600 1")
+    with (
+        contextlib.suppress(ConnectionClosedError) if isinstance(nodes, ByFault) else contextlib.nullcontext()
+    ):
+        nodes.restart(first)  # There is no reply from a node that ends.
+    wait_until(lambda: not is_down(first))
+    nodes.wait()
+    assert ask(first, "GET", "b") == b"kept"
+    assert "is stopped" in nodes.events()
+
+
+def test_the_clock_is_frozen_and_moved(nodes, way):
+    if way == "processes":
+        with pytest.raises(RefusedError, match="with --processes"):
+            nodes.advance(1)
+        return
+    nodes.freeze(True)
+    ask(nodes.ports[0], "SET", "b", "1", "PX", 2000)
+    nodes.advance(1)
+    assert ask(nodes.ports[0], "PTTL", "b") == b"1000"
+    nodes.freeze(False)
+
+
+@shapes("server")
+def test_a_server_is_replaced_in_place(nodes):
+    write(nodes, "kept")
+    if isinstance(nodes, ByPython):
+        assert nodes.replace(nodes.ports[0]) == nodes.ports[0]
+    else:
+        with contextlib.suppress(ConnectionClosedError):  # It closes the connection that asked, too.
+            nodes.replace(nodes.ports[0])
+    assert ask(nodes.ports[0], "GET", "b") == b"kept"
+
+
+@several
+def test_a_node_is_killed_stopped_and_started(nodes):
+    replica = nodes.ports[2]
+    write(nodes, "kept")
+    for end in (nodes.kill, lambda port: nodes.stop(port, save=False)):
+        end(replica)
+        assert is_down(replica)
+        nodes.start(replica)
+        nodes.wait()
+        assert b"kept" in copy_on(replica)
+    assert f"{replica} is killed" in nodes.events()
+
+
+@several
+def test_a_reset_starts_a_dead_node(nodes):
+    nodes.kill(nodes.ports[2])
+    nodes.reset()
+    assert role(nodes.ports[2]) == b"slave"
+
+
+@several
+@pytest.mark.parametrize("fault", ["pause", "partition"])
+def test_a_replica_is_cut_off_until_it_is_healed(nodes, fault):
+    first, replica = nodes.ports[0], nodes.ports[2]
+    nodes.pause(replica) if fault == "pause" else nodes.partition(replica, first)
+    with RawClient(first) as client:
+        client.call("SET", "b", "late")
+        wanted = int(client.call("INFO", "replication").partition(b"connected_slaves:")[2][:1])
+        assert client.call("WAIT", wanted, 100) != b":%d\r\n" % wanted
+        nodes.resume(replica) if fault == "pause" else nodes.heal()
+        assert client.call("WAIT", wanted, 10_000) == b":%d\r\n" % wanted
+
+
+@several
+def test_a_failover_is_undone_by_a_reset(nodes, shape):
+    first = nodes.ports[0]
+    nodes.fail_over(nodes.ports[2] if shape == "cluster" else 0)
+    nodes.wait()
+    assert role(first) == b"slave"
+    nodes.reset()
+    assert role(first) == b"master"
+
+
+@several
+def test_a_replica_is_added_and_removed(nodes, shape):
+    write(nodes, "kept")
+    added = nodes.add(nodes.ports[0])
+    wait_until(lambda: b"kept" in copy_on(added))
+    with pytest.raises(RefusedError, match="cannot be removed"):
+        nodes.remove(nodes.ports[0])
+    nodes.remove(added)
+    assert is_down(added)
+    nodes.wait()
+    if shape == "cluster":
+        assert b":%d@" % added not in ask(nodes.ports[1], "CLUSTER", "NODES")
+
+
+@shapes("cluster")
+def test_a_node_is_replaced_by_another(nodes):
+    second = nodes.ports[1]
+    ask(second, "SET", "a", "kept")
+    successor = nodes.replace(second)
+    assert is_down(second)
+    assert ask(successor, "GET", "a") == b"kept"
+
+
+@shapes("cluster")
+@pytest.mark.parametrize("atomic", [False, True])
+def test_a_slot_moves_in_two_steps_and_a_snapshot_brings_it_back(nodes, atomic):
+    first, second = nodes.ports[:2]
+    write(nodes, "kept")
+    nodes.snapshot()
+    nodes.migrate(SLOT_OF_B, second, part=1, atomic=atomic)
+    with RawClient(first) as client:
+        assert client.call("GET", "b").startswith(b"$4" if atomic else b"-ASK")
+    nodes.migrate(SLOT_OF_B, second)
+    assert ask(second, "GET", "b") == b"kept"
+    nodes.restore()
+    assert ask(first, "GET", "b") == b"kept"
