@@ -25,7 +25,7 @@ DOCUMENTS = (
     "docs/getting-started.md",
     "docs/tasks/coming-from-other-tools.md",
     "docs/tasks/maintenance-notifications.md",
-    "docs/tasks/recipes.md",
+    *sorted(ROOT.glob("docs/recipes/*.md")),
     "docs/reference/search.md",
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",
