@@ -11,6 +11,7 @@ from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server, try_fa
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.time.clock import Clock
+from pyredis_cluster.diagnosis.event_kinds import KINDS
 from pyredis_cluster.testing import plugin
 from pyredis_cluster.testing.handles import (
     awaitable,
@@ -75,8 +76,18 @@ def reference() -> str:
     parts += [f"`report()`: {_text(ClusterCheck.report)}"]
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
-    parts += ["## `Event`", _text(Event)]
+    parts += ["## `Event`", _text(Event), _event_kinds()]
     return "\n\n".join(parts) + "\n"
+
+
+def _event_kinds() -> str:
+    rows = (
+        f"| `{kind}` | `{text.replace(':g}', '}')}` | {meaning} |" for kind, (text, meaning) in KINDS.items()
+    )
+    about = (
+        "The names in braces are the fields. Those in square brackets may be missing. Nodes are `host:port`."
+    )
+    return "\n".join((about, "", "| kind | text | meaning |", "|---|---|---|", *rows))
 
 
 def _fixtures() -> str:

@@ -155,9 +155,9 @@ class LocalNode(ABC):
             if timeline is not None:
                 observe(self._server, timeline, self.address)
 
-    def _note(self, what: str) -> None:
+    def _note(self, kind: str, **fields: float) -> None:
         if self._timeline is not None:
-            self._timeline.note(self.address, what)
+            self._timeline.add(self.address, kind, **fields)
 
     @final
     def prepare(self) -> Server:
@@ -172,7 +172,7 @@ class LocalNode(ABC):
         self._is_prepared = True
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
-        server.stopping.on_stop.append(lambda: self._note("is stopped"))
+        server.stopping.on_stop.append(lambda: self._note("stopped"))
         self.report_to(self._timeline)
         return server
 
@@ -184,7 +184,7 @@ class LocalNode(ABC):
         """
         if not (self._is_prepared and self.is_up):
             self.prepare()
-            self._note("starts")
+            self._note("started")
         self._is_prepared = False
         try:
             await self.server.start()
@@ -216,7 +216,7 @@ class LocalNode(ABC):
         if self.is_up:
             self._before_kill()
             self.server.stopping.kill()
-            self._note("is killed")
+            self._note("killed")
         self._server = None
 
     @final
@@ -261,13 +261,13 @@ class LocalNode(ABC):
         Raises RuntimeError if the server is down.
         """
         self.server.freeze(seconds * 1000)
-        self._note("pauses" if math.isinf(seconds) else f"pauses for {seconds:g} s")
+        self._note("paused", **{} if math.isinf(seconds) else {"seconds": seconds})
 
     @final
     def resume(self) -> None:
         """End a pause. Raises RuntimeError if the server is down."""
         if self.is_paused:
-            self._note("resumes")
+            self._note("resumed")
         self.server.freezer.thaw()
 
     @final

@@ -2,47 +2,53 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
+from pyredis_cluster.diagnosis.event_kinds import Fields, filled, text_of
 from pyredis_cluster.diagnosis.wording import listed
 
 Tone = Literal["", "bad", "warn", "good"]
 
-_SERVER: Final = r"\S+ \S+ (\S+) (\d+).*"
-"""How a sentinel names a server: type, name, host and port."""
+_SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
+    "killed": ("is killed", "bad"),
+    "paused": ("is paused[ for {seconds:g} s]", "warn"),
+    "fault_began": ("has a new fault: {fault}", "warn"),
+    "suspected": ("suspects {peer}: no reply in time", "warn"),
+    "marked_failed": ("marks {peer} as failed", "bad"),
+    "heard_again": ("hears {peer} again", ""),
+    "cluster_down": ("refuses clients with CLUSTERDOWN", "bad"),
+    "cluster_ok": ("serves clients", "good"),
+    "became_primary": ("becomes a primary[, epoch {epoch}]", "good"),
+    "became_replica": ("becomes a replica of {primary}", ""),
+    "slots_gained": ("takes over slots {slots}", ""),
+    # The channels of sentinels.
+    "+sdown": ("suspects {peer}: no reply in time", "warn"),
+    "-sdown": ("hears {peer} again", ""),
+    "+odown": ("marks {peer} as failed", "bad"),
+    "+try-failover": ("asks the other sentinels for votes", ""),
+    "+vote-for-leader": ("votes for a leader in epoch {epoch}", ""),
+    "+elected-leader": ("is elected to lead the failover", ""),
+    "+selected-slave": ("chooses {peer} as the new primary", ""),
+    "+switch-master": ("tells clients that {primary} is the primary", "good"),
+    "-failover-abort-not-elected": ("gives up the failover for lack of votes", "warn"),
+    "-failover-abort-no-good-slave": ("gives up the failover for lack of a fit replica", "warn"),
+    # Changes that no node reports: `changes.py` finds them in surveys.
+    "partition_began": ("cuts off {nodes}", "bad"),
+    "partition_ended": ("is over", ""),
+    "unreachable": ("does not answer", "bad"),
+    "reachable": ("answers again", ""),
+    "vote_counted": ("votes in epoch {epoch}", ""),
+    "joined": ("joins the cluster", ""),
+    "left": ("leaves the cluster", ""),
+}
+"""For a kind of event, the predicate of its sentence and its tone. Other kinds keep their own text."""
 
-_SENTENCES: Final[tuple[tuple[str, str, Tone], ...]] = (
-    (r"is killed", "is killed", "bad"),
-    (r"does not answer", "does not answer", "bad"),
-    (r"pauses(.*)", r"is paused\1", "warn"),
-    (r"cuts off (.*)", r"cuts off \1", "bad"),
-    (r"PFAIL of (\S+)", r"suspects \1: no reply in time", "warn"),
-    (r"FAIL of (\S+)", r"marks \1 as failed", "bad"),
-    (r"cluster state: fail", "refuses clients with CLUSTERDOWN", "bad"),
-    (r"cluster state: ok", "serves clients", "good"),
-    (r"is a primary, epoch (\d+)", r"becomes a primary, epoch \1", "good"),
-    (r"is a primary", "becomes a primary", "good"),
-    (r"is a replica of (\S+)", r"becomes a replica of \1", ""),
-    (r"owns slots (\d+-.*) now", r"takes over slots \1", ""),
-    (rf"\+sdown {_SERVER}", r"suspects \1:\2: no reply in time", "warn"),
-    (rf"-sdown {_SERVER}", r"hears \1:\2 again", ""),
-    (rf"\+odown {_SERVER}", r"marks \1:\2 as failed", "bad"),
-    (r"\+try-failover .*", "asks the other sentinels for votes", ""),
-    (r"\+vote-for-leader \S+ (\d+)", r"votes for a leader in epoch \1", ""),
-    (r"\+elected-leader .*", "is elected to lead the failover", ""),
-    (rf"\+selected-slave {_SERVER}", r"chooses \1:\2 as the new primary", ""),
-    (r"\+switch-master \S+ \S+ \d+ (\S+) (\d+)", r"tells clients that \1:\2 is the primary", "good"),
-    (r"-failover-abort-not-elected .*", "gives up the failover for lack of votes", "warn"),
-    (r"-failover-abort-no-good-slave .*", "gives up the failover for lack of a fit replica", "warn"),
+_DETAILS: Final = frozenset(
+    {"met", "forgot", "fault_ended", "slots_lost", "slot_migrating", "slot_importing", "slot_closed"}
 )
-"""A pattern for the text of an event, the predicate of its sentence, and its tone."""
+"""The kinds that get no sentence: there are thousands of them, or another sentence covers them."""
 
-_DETAILS: Final = re.compile(r"[+-]|slot \d|owns slot|meets |forgets |fault \d+ (ends|begins: .*peer)")
-"""Matches events that get no sentence: there are thousands of them, or another sentence covers them."""
-
-_ABOUT_A_NODE: Final = re.compile(r"(suspects |marks |hears )(\S+:\d+)(.*)")
 _PLURALS: Final = {"is": "are", "does": "do", "has": "have"}
 _MOST_NAMED: Final = 3
 
@@ -59,21 +65,16 @@ class Predicate(NamedTuple):
     tone: Tone
 
 
-def predicate_of(what: str) -> Predicate | None:
-    """The predicate for the text of an event; None if the event gets no sentence."""
-    for pattern, template, tone in _SENTENCES:
-        if match := re.fullmatch(pattern, what):
-            return _parted(match.expand(template), tone)
-    if _DETAILS.match(what):
+def predicate_of(kind: str, fields: Fields) -> Predicate | None:
+    """The predicate for an event; None if the event gets no sentence."""
+    is_part_of_partition = kind == "fault_began" and "peer" in fields
+    if kind in _DETAILS or is_part_of_partition or fields.get("slot_count") == 1:
         return None
-    if what.startswith("fault "):
-        return _parted(f"has a new fault: {what.partition(': ')[2]}", "warn")
-    return _parted(what, "")
-
-
-def _parted(text: str, tone: Tone) -> Predicate:
-    about = _ABOUT_A_NODE.fullmatch(text)
-    return Predicate(about[1], (about[2],), about[3], tone) if about else Predicate(text, (), "", tone)
+    found = _SENTENCES.get(str(fields.get("channel", kind)))
+    if found is None:
+        return None if kind == "sentinel" else Predicate(text_of(kind, fields), (), "", "")
+    start, peer, end = found[0].partition("{peer}")
+    return Predicate(filled(start, fields), (str(fields["peer"]),) if peer else (), end, found[1])
 
 
 def sentence(names: Sequence[str], predicate: Predicate) -> str:
@@ -81,8 +82,8 @@ def sentence(names: Sequence[str], predicate: Predicate) -> str:
     verb, space, rest = predicate.start.partition(" ")
     if len(names) > 1:
         verb = _PLURALS.get(verb, verb.removesuffix("s"))
-    text = f"{_named(names)} {verb}{space}{rest}{_named(predicate.others)}{predicate.end}."
-    return re.sub("^all nodes", "All nodes", text)
+    subject = "All nodes" if list(names) == ["all nodes"] else _named(names)
+    return f"{subject} {verb}{space}{rest}{_named(predicate.others)}{predicate.end}."
 
 
 def _named(names: Sequence[str]) -> str:

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from itertools import count, islice
 from typing import Final
 
-from pyredis_cluster.diagnosis.changes import Changes, Happening
+from pyredis_cluster.diagnosis.changes import Changes
+from pyredis_cluster.diagnosis.event_kinds import Fields
 from pyredis_cluster.diagnosis.moves import Moves
 from pyredis_cluster.diagnosis.sentences import Predicate, Tone, predicate_of, sentence
 from pyredis_cluster.diagnosis.survey import Survey
@@ -51,10 +52,9 @@ class Story:
         self.entries.append(Entry(next(self._numbers), now_s, text, tone, tuple(commands)))
         return self.entries[-1]
 
-    def note(self, happening: Happening, now_s: float) -> Entry | None:
+    def note(self, name: str, kind: str, fields: Fields, now_s: float) -> Entry | None:
         """Add an event of a node. Returns the new or extended entry; None if the event gets no sentence."""
-        name, what = happening
-        predicate = predicate_of(what)
+        predicate = predicate_of(kind, fields)
         if predicate is None:
             return None
         own: list[Entry] = []
@@ -76,7 +76,7 @@ class Story:
 
         The events of the nodes at the addresses in `reporting` come through `note` instead.
         """
-        news = [self.note(each, now_s) for each in self._changes.since_last(survey, reporting)]
+        news = [self.note(*each, now_s) for each in self._changes.since_last(survey, reporting)]
         news += [self.add(now_s, f"{move}.") for move in self.moves.follow(survey, now_s)]
         return list({entry.number: entry for entry in news if entry is not None}.values())
 

@@ -336,7 +336,7 @@ def _advise(server: ServerState, command: bytes) -> None:
     if not server.config.is_sentinel and (advice := server.modules.advice_for(command, server.version)):
         server.host.log.warning(advice)
         if server.observer is not None:
-            server.observer.told(advice)
+            server.observer.happened("module_missing", advice=advice)
 
 
 def _refuse_client(session: Session, entry: Entry, argv: list[bytes]) -> CommandError | None:

@@ -149,6 +149,24 @@ class TestMigrate:
         assert b" 0-5460\n" in control.call("CLUSTER", "NODES")
 
 
+def test_events_with_fields_are_maps(ports: list[int], control: RawClient) -> None:
+    for _ in range(2):
+        control.call("GET", "c")
+    with redis.Redis("127.0.0.1", port=ports[0], protocol=3, decode_responses=True) as client:
+        (event,) = client.execute_command("FAULT", "EVENTS", "fields")
+    moved = f"MOVED 7365 127.0.0.1:{ports[1]}"
+    assert event.pop("time-ms") >= 0
+    assert event == {
+        "node": f"127.0.0.1:{ports[0]}",
+        "kind": "error_reply",
+        "fields": {"command": "GET", "code": "MOVED", "message": moved},
+        "count": 2,
+        "text": f"error to a client: GET: {moved}",
+    }
+    for wrong in (["KINDS"], ["FIELDS", "FIELDS"]):
+        assert control.call("FAULT", "EVENTS", *wrong) == b"-ERR syntax error\r\n"
+
+
 @pytest.mark.long
 def test_events_tell_a_failover(ports: list[int], control: RawClient) -> None:
     control.call("FAULT", "NODE", ports[1], "KILL")
@@ -251,6 +269,8 @@ class TestOtherNodesOfUp:
             ask(ports[4], "CLUSTER", "FAILOVER")
             process.wait_for(told := f"127.0.0.1:{ports[4]} is a primary")
             assert told.encode() in ask(ports[0], "FAULT", "EVENTS")
+            maps = ask(ports[0], "FAULT", "EVENTS", "FIELDS")
+            assert b"became_primary\r\n$6\r\nfields\r\n*2\r\n$5\r\nepoch\r\n:" in maps
 
     def test_the_terminal_tells_the_story_instead_of_the_log(self, tmp_path: Path) -> None:
         with up_with_faults(tmp_path, "--cluster-node-timeout", "500") as (process, ports):

@@ -107,10 +107,7 @@ class Fleet(Place[Any]):
 
     def note(self, event: Event) -> None:
         """Add an event from the process of a node."""
-        if event.is_error:
-            self.timeline.note_error(event.node, event.what, event.what)
-        else:
-            self.timeline.note(event.node, event.what)
+        self.timeline.add(event.node, event.kind, **event.fields)
 
     async def start(self) -> None:
         """Start all nodes and wait until they are ready. Raises StartError and UpError."""

@@ -55,7 +55,7 @@ class ProcessFleet(Fleet):
 
     def _has_ended(self, node: ProcessNode, is_killed: bool) -> None:
         if is_killed and not self.is_stopped:
-            self.timeline.note(f"{node.host}:{node.port}", "is killed")
+            self.timeline.add(f"{node.host}:{node.port}", "killed")
         elif self.reports and not self.is_stopped:
             complain(f"Node {node.host}:{node.port} (pid {node.pid}) has ended: {node.end_text}.")
 

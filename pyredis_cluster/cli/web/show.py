@@ -71,8 +71,8 @@ class Show:
     def _hear(self, event: Event) -> None:
         if event.is_error:
             return
-        self.story.note((event.node, event.what), time.time())
-        if event.what == "are reset":
+        self.story.note(event.node, event.kind, event.fields, time.time())
+        if event.kind == "reset":
             self.begin_again()
 
     def begin_again(self) -> None:

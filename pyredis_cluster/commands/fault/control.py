@@ -126,10 +126,20 @@ def fault_migrate(call: Call, argv: list[bytes]) -> Reply:
     return perform(call, argv, "migrate", range(first, last + 1), port, part, atomic)
 
 
-@fault.command("FAULT EVENTS", arity=2, flags=FLAGS, since=SINCE, summary="Returns the events of all nodes.")
+@fault.command(
+    "FAULT EVENTS",
+    arity=-2,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="[FIELDS]",
+    summary="Returns the events of all nodes.",
+)
 def fault_events(call: Call, argv: list[bytes]) -> Reply:
-    """FAULT EVENTS
+    """FAULT EVENTS [FIELDS]
 
     An array with a line for each of the latest events since the start or the last reset, the oldest first.
+    With FIELDS, each event is a map of time-ms, node, kind, fields, count and text.
     """
-    return perform(call, argv, "events")
+    if [word.lower() for word in argv[2:]] not in ([], [b"fields"]):
+        raise SYNTAX_ERROR
+    return perform(call, argv, "events", len(argv) > 2)

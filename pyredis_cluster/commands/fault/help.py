@@ -105,6 +105,7 @@ WAIT [<milliseconds>]
 MIGRATE (KEY <key>|SLOT <first> <last>) [TO <port>] [HALF|PART <share>] [ATOMIC]
     Move slots to that primary, or to the next one. With HALF or PART, stop when
     that share of their keys has moved.
-EVENTS
-    Return the latest events of all nodes, such as failures and votes.
+EVENTS [FIELDS]
+    Return the latest events of all nodes, such as failures and votes: as lines,
+    or with FIELDS as maps that have the kind and the fields of each event.
 """

@@ -14,6 +14,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.events.timeline import Event
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.deployment.time.clock import Clock
     from pyredis_cluster.execution.maintenance.replacement import Schedule
@@ -114,7 +115,7 @@ class Operations:
         async with self._starting_all:
             timeline = self._deployment.place.timeline
             if timeline.events and not self._deployment.place.is_kept:
-                timeline.note("all nodes", "are reset")
+                timeline.add("all nodes", "reset")
             await self._deployment.reset()
 
     async def _snapshot(self, name: bytes) -> None:
@@ -154,5 +155,18 @@ class Operations:
             await asyncio.sleep(0)  # Serve clients, and let the nodes hear each other.
         return target.port
 
-    async def _events(self) -> list[bytes]:
-        return [str(event).encode() for event in self._deployment.place.timeline.events]
+    async def _events(self, has_fields: bool) -> list[object]:
+        events = self._deployment.place.timeline.events
+        return [_as_map(event) if has_fields else str(event).encode() for event in events]
+
+
+def _as_map(event: Event) -> dict[bytes, object]:
+    fields = {name.encode(): it.encode() if isinstance(it, str) else it for name, it in event.fields.items()}
+    return {
+        b"time-ms": round(1000 * event.time_s),
+        b"node": event.node.encode(),
+        b"kind": event.kind.encode(),
+        b"fields": fields,
+        b"count": event.count,
+        b"text": event.what.encode(),
+    }

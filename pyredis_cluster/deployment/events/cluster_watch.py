@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.bitmap import runs
+from pyredis_cluster.diagnosis.event_kinds import Fields, Happening, text_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode
@@ -45,7 +46,11 @@ class ClusterWatch:
         self._seen = _view(state)
 
     def changes(self) -> Iterator[str]:
-        """Yield a text for each change since the last comparison."""
+        """Yield the texts of `happenings`."""
+        return (text_of(*each) for each in self.happenings())
+
+    def happenings(self) -> Iterator[Happening]:
+        """Yield the kind and the fields of each change since the last comparison."""
         glimpse = _glimpse(self._state)
         if glimpse == self._glimpse:
             return
@@ -54,15 +59,16 @@ class ClusterWatch:
         self._seen = new
         yield from _changes_of_others(old.others, new.others, self._state.current_epoch)
         if new.candidate_epoch and new.candidate_epoch != old.candidate_epoch:
-            yield f"asks for votes in epoch {new.candidate_epoch}"
-        if new.primary != old.primary:
-            epoch = self._state.myself.config_epoch
-            yield f"is a replica of {new.primary}" if new.primary else f"is a primary, epoch {epoch}"
+            yield "asked_for_votes", {"epoch": new.candidate_epoch}
+        if new.primary and new.primary != old.primary:
+            yield "became_replica", {"primary": new.primary}
+        elif old.primary and not new.primary:
+            yield "became_primary", {"epoch": self._state.myself.config_epoch}
         yield from _changes_of_slots(old.slots, new.slots)
-        yield from _changes_of_open_slots("goes to", old.migrating, new.migrating)
-        yield from _changes_of_open_slots("comes from", old.importing, new.importing)
+        yield from _changes_of_open_slots("slot_migrating", old.migrating, new.migrating)
+        yield from _changes_of_open_slots("slot_importing", old.importing, new.importing)
         if new.is_ok != old.is_ok:
-            yield f"cluster state: {'ok' if new.is_ok else 'fail'}"
+            yield "cluster_ok" if new.is_ok else "cluster_down", {}
 
 
 def _glimpse(state: ClusterState) -> tuple[object, ...]:
@@ -102,43 +108,46 @@ def _address(node: KnownNode) -> str:
     return f"{node.ip}:{node.tcp_port or node.tls_port}"
 
 
-def _changes_of_others(old: Mapping[str, _Other], new: Mapping[str, _Other], epoch: int) -> Iterator[str]:
+def _changes_of_others(
+    old: Mapping[str, _Other], new: Mapping[str, _Other], epoch: int
+) -> Iterator[Happening]:
     for node_id, known in new.items():
         before = old.get(node_id)
         if before is None:
-            yield f"meets {known.address}"
+            yield "met", {"peer": known.address}
             continue
         if known.is_failed and not before.is_failed:
-            yield f"FAIL of {known.address}"
+            yield "marked_failed", {"peer": known.address}
         elif known.is_suspected and not before.is_suspected:
-            yield f"PFAIL of {known.address}"
+            yield "suspected", {"peer": known.address}
         elif (before.is_failed or before.is_suspected) and not (known.is_failed or known.is_suspected):
-            yield f"hears {known.address} again"
+            yield "heard_again", {"peer": known.address}
         if known.voted_ms != before.voted_ms:
-            yield f"votes for a replica of {known.address} in epoch {epoch}"
+            yield "voted", {"primary": known.address, "epoch": epoch}
     for node_id, before in old.items():
         if node_id not in new:
-            yield f"forgets {before.address}"
+            yield "forgot", {"peer": before.address}
 
 
-def _changes_of_slots(old: bytes, new: bytes) -> Iterator[str]:
+def _changes_of_slots(old: bytes, new: bytes) -> Iterator[Happening]:
     if old == new:
         return
     before, after = int.from_bytes(old, "little"), int.from_bytes(new, "little")
     if after & ~before:
-        yield f"owns slots {_text(after & ~before)} now"
+        yield "slots_gained", _slot_fields(after & ~before)
     if before & ~after:
-        yield f"owns slots {_text(before & ~after)} no more"
+        yield "slots_lost", _slot_fields(before & ~after)
 
 
-def _text(slots: int) -> str:
+def _slot_fields(slots: int) -> Fields:
     texts = [f"{first}-{last}" if last > first else f"{first}" for first, last in runs(slots)]
-    return " ".join([*texts[:_RUNS_NAMED], "…"] if len(texts) > _RUNS_NAMED else texts)
+    named = [*texts[:_RUNS_NAMED], "…"] if len(texts) > _RUNS_NAMED else texts
+    return {"slots": " ".join(named), "slot_count": slots.bit_count()}
 
 
-def _changes_of_open_slots(way: str, old: Mapping[int, str], new: Mapping[int, str]) -> Iterator[str]:
+def _changes_of_open_slots(kind: str, old: Mapping[int, str], new: Mapping[int, str]) -> Iterator[Happening]:
     for slot, address in new.items():
         if old.get(slot) != address:
-            yield f"slot {slot} {way} {address}"
+            yield kind, {"slot": slot, "peer": address}
     for slot in old.keys() - new.keys():
-        yield f"slot {slot} is not open any more"
+        yield "slot_closed", {"slot": slot}

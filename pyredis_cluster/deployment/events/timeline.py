@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
 from pyredis_cluster.deployment.events.request_texts import command_text, one_of_each_slot, with_slots
+from pyredis_cluster.diagnosis.event_kinds import Fields, text_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -28,14 +29,17 @@ Client libraries try these optional commands whenever they connect.
 class Event:
     """An event on a server, such as a failure, a vote, a change of slots or an error reply to a client.
 
-    `time_s` is in seconds after the start of the servers or of the test, `node` the address of the server
-    that reports it, `what` its text, and `count` how often it happened in a row. `is_error` tells that it is
-    an error reply.
+    `kind` names what has happened, and the dictionary `fields` has the details. `what` is the text that is
+    made from the two. `time_s` is in seconds after the start of the servers or of the test, `node` the
+    address of the server that reports it, and `count` how often it happened in a row. `is_error` tells that
+    it is an error reply.
     """
 
-    __slots__ = ("count", "is_error", "node", "time_s", "what")
+    __slots__ = ("count", "fields", "is_error", "kind", "node", "time_s", "what")
 
     def __init__(self, time_s: float, node: str, what: str, *, is_error: bool = False) -> None:
+        self.kind = "note"
+        self.fields: Fields = {"text": what}
         self.is_error = is_error
         self.time_s = time_s
         self.node = node
@@ -67,25 +71,38 @@ class Timeline:
         self._errors.clear()
         self.events.clear()
 
+    def add(self, node: str, kind: str, /, **fields: str | float) -> None:
+        """Add an event of the server at the address `node`. `diagnosis/event_kinds.py` lists the kinds.
+
+        An error reply only counts as one more repetition if the server had one with the same command and code
+        before, and all events since that one were error replies, too.
+        """
+        if kind == "error_reply":
+            self._add_error(node, f"{fields['command']} {fields['code']}", kind, fields)
+        else:
+            self._errors.clear()
+            self._append(node, kind, fields)
+
     def note(self, node: str, what: str) -> None:
-        """Add an event of the server at the address `node`; `what` is its text."""
-        self._errors.clear()
-        self._add(node, what)
+        """Add an event that is only a text."""
+        self.add(node, "note", text=what)
 
     def note_error(self, node: str, kind: str, what: str) -> None:
-        """Add an event for an error reply of a server, or count one more repetition of an earlier one.
+        """Add an error reply that is only a text. Those with the same `kind` count as repetitions."""
+        self._add_error(node, kind, "note", {"text": what})
 
-        It is a repetition if the server had an error of the same `kind` before, and all events since that one
-        were error replies, too.
-        """
-        event = self._errors.get((node, kind))
+    def _add_error(self, node: str, likeness: str, kind: str, fields: Fields) -> None:
+        event = self._errors.get((node, likeness))
         if event is None:
-            self._errors[node, kind] = self._add(node, what, is_error=True)
+            self._errors[node, likeness] = self._append(node, kind, fields, is_error=True)
         else:
             event.count += 1
 
-    def _add(self, node: str, what: str, *, is_error: bool = False) -> Event:
-        event = Event(self._now_s() - self._begun_s, node, what[:_MOST_CHARACTERS], is_error=is_error)
+    def _append(self, node: str, kind: str, fields: Fields, *, is_error: bool = False) -> Event:
+        fields = {name: it[:_MOST_CHARACTERS] if isinstance(it, str) else it for name, it in fields.items()}
+        what = text_of(kind, fields)[:_MOST_CHARACTERS]
+        event = Event(self._now_s() - self._begun_s, node, what, is_error=is_error)
+        event.kind, event.fields = kind, fields
         self.events.append(event)
         for listener in self.listeners:
             listener(event)
@@ -106,7 +123,7 @@ class NodeObserver:
         self._node = node
         self._core = core
         self._watch: ClusterWatch | None = None
-        self._crossing = ""
+        self._crossing: Fields = {}
 
     def error_replied(self, entry: Entry | None, error: CommandError) -> None:
         """Record an error reply to a client as an event.
@@ -117,16 +134,32 @@ class NodeObserver:
         if _HANDSHAKE.search(str(error)):
             return
         name = command_text(entry.command.name) if entry is not None else "unknown command"
-        kind = f"{name} {error.code!r}"
-        crossing, self._crossing = self._crossing, ""
-        self._timeline.note_error(self._node, kind, f"error to a client: {name}: {error}{crossing}")
+        crossing, self._crossing = self._crossing, {}
+        code = error.code.decode("utf-8", "replace")
+        self.happened("error_reply", command=name, code=code, message=str(error), **crossing)
 
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Name the keys and their slots in the event for the CROSSSLOT error that follows."""
-        self._crossing = f": {with_slots(one_of_each_slot(keys))}"
+        self._crossing = {"keys": with_slots(one_of_each_slot(keys))}
+
+    def happened(self, kind: str, /, **fields: str | float) -> None:
+        """Add an event of this server."""
+        self._timeline.add(self._node, kind, **fields)
+
+    def sentinel_published(self, channel: str, message: str) -> None:
+        """Add an event of a sentinel. The words of `message` are as Sentinel's manual describes them."""
+        fields: dict[str, str | int] = {"channel": channel, "message": message}
+        match message.split(" "):
+            case [*_, host, port] if channel == "+switch-master":
+                fields["primary"] = f"{host}:{port}"
+            case [_, epoch] if channel == "+vote-for-leader":
+                fields["epoch"] = int(epoch)
+            case ["master" | "slave" | "sentinel", _, host, port, *_]:
+                fields["peer"] = f"{host}:{port}"
+        self.happened("sentinel", **fields)
 
     def told(self, what: str) -> None:
-        """Add an event of this server; `what` is its text."""
+        """Add an event of this server that is only a text."""
         self._timeline.note(self._node, what)
 
     def cluster_changed(self) -> None:
@@ -137,8 +170,8 @@ class NodeObserver:
         if self._watch is None:
             self._watch = ClusterWatch(core.state)
             return
-        for what in self._watch.changes():
-            self._timeline.note(self._node, what)
+        for kind, fields in self._watch.happenings():
+            self.happened(kind, **fields)
 
 
 def observe(server: Server, timeline: Timeline, address: str) -> None:

@@ -189,13 +189,14 @@ def _frequency(fault: RequestFault) -> dict[bytes, bytes | int | float]:
     return {**after, **left, b"probability": fault.probability, b"hits": fault.hits}
 
 
-def _in_words(fault: Fault) -> str:
-    texts = []
+def _event_fields(fault: Fault) -> dict[str, str]:
+    texts = {}
     for name, value in fault.describe().items():
         shown = value.decode("utf-8", "replace") if isinstance(value, bytes) else value
         if name not in (b"hits", b"probability") or value not in (0, 1):
-            texts.append(f"{name.decode()} {shown}")
-    return ", ".join(texts)
+            texts[name.decode()] = str(shown)
+    peer = {"peer": texts["peer"]} if "peer" in texts else {}
+    return {"fault": ", ".join(map(" ".join, texts.items())), **peer}
 
 
 class Faults:
@@ -225,7 +226,7 @@ class Faults:
         fault.begin()
         self._update_gate()
         if self._server.observer is not None:
-            self._server.observer.told(f"fault {self._made} begins: {_in_words(fault)}")
+            self._server.observer.happened("fault_began", number=self._made, **_event_fields(fault))
         return self._made
 
     def heal(self, number: int) -> bool:
@@ -236,7 +237,7 @@ class Faults:
         fault.end()
         self._update_gate()
         if self._server.observer is not None:
-            self._server.observer.told(f"fault {number} ends")
+            self._server.observer.happened("fault_ended", number=number)
         return True
 
     def heal_all(self) -> int:

@@ -21,8 +21,11 @@ class Observer(Protocol):
     def slots_crossed(self, keys: list[bytes]) -> None:
         """Called with the keys of a request, just before `error_replied` with its CROSSSLOT error."""
 
-    def told(self, what: str) -> None:
-        """Called for any other event, which `what` describes in words."""
+    def sentinel_published(self, channel: str, message: str) -> None:
+        """Called for each event that a sentinel logs as a notice or a warning."""
+
+    def happened(self, kind: str, /, **fields: str | float) -> None:
+        """Called for any other event. `diagnosis/event_kinds.py` lists the kinds and their fields."""
 
     def cluster_changed(self) -> None:
         """Called when the node's view of its cluster may have changed."""

@@ -181,7 +181,7 @@ class Injector:
 
     def _note_hit(self, fault: Fault, arrival: _Arrival, sent: Sent) -> None:
         self.run.hit, self.run.line = sent, caller_of(arrival.session.address)
-        arrival.shard.note(f"gets request {sent.number}, with {fault.name.lower()}: {sent.text}")
+        arrival.shard.note("request_hit", number=sent.number, fault=fault.name.lower(), request=sent.text)
 
     def _before(self, arrival: _Arrival, shard: Shard, work: Coroutine[Any, Any, None]) -> None:
         """Let this request and all others wait until `work` on `shard` is done."""

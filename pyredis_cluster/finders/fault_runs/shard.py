@@ -76,9 +76,9 @@ class Shard:
         state = driver_of(self.node).core.state
         return state.slots[slot] is state.myself
 
-    def note(self, what: str) -> None:
-        """Add an event of the node to the story."""
-        self.deployment.place.timeline.note(f"{self.node.host}:{self.node.port}", what)
+    def note(self, kind: str, **fields: str | int) -> None:
+        """Add an event of the node to the timeline."""
+        self.deployment.place.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
 
     async def catch_up(self) -> None:
         """Wait until the replicas have all earlier writes, so that a run has no other fault than its own."""

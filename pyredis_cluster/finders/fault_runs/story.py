@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import Final
 
@@ -11,15 +10,17 @@ from pyredis_cluster.deployment.events.timeline import Event
 
 _FIRST_LINES: Final = 14
 _LAST_LINES: Final = 6
-_is_detail = re.compile(r"fault \d+ |hears |[+-](failover-state|slave|config-update|new-epoch|vote)").match
-"""Whether an event is a small step of a failover, or only says how a fault is made."""
+_DETAILS: Final = frozenset({"fault_began", "fault_ended", "heard_again"})
+"""The kinds of events that only tell how a fault is made and undone."""
+_SMALL_STEPS: Final = ("+failover-state", "+slave", "-slave", "+config-update", "+new-epoch", "+vote")
+"""The prefixes of the channels on which sentinels publish the small steps of a failover."""
 
 
 def short_story(events: Iterable[Event]) -> list[str]:
     """The lines of the story. An event that several nodes report has one line."""
     equal: dict[str, list[Event]] = {}
     for event in events:
-        if not _is_detail(event.what):
+        if event.kind not in _DETAILS and not str(event.fields.get("channel")).startswith(_SMALL_STEPS):
             equal.setdefault(event.what, []).append(event)
     lines = []
     for first, *others in equal.values():

@@ -123,7 +123,7 @@ class Clients:
     def broke_protocol(self, session: Session, error: ProtocolError, data: bytes) -> None:
         """Log a protocol error of a client; `data` is the last data it has sent."""
         if self._state.observer is not None:
-            self._state.observer.told(f"closes the connection of {session.address}: {error.reply}")
+            self._state.observer.happened("client_closed", client=session.address, reason=str(error.reply))
         if self._log.is_verbose:
             reason = _PROTOCOL_FAULTS.get(error.reason) or _printable(error.reason)
             if reason.startswith("expected '$'"):

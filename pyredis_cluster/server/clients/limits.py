@@ -138,7 +138,7 @@ class OutputLimits:
             "limits."
         )
         if self._state.observer is not None:
-            self._state.observer.told(f"closes the connection of {session.address}: output limit")
+            self._state.observer.happened("client_closed", client=session.address, reason="output limit")
         session.out.clear()
         session.close(after_flush=False)
         session.leave()

@@ -7,6 +7,7 @@ import pytest
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.diagnosis.story import Story
 from tests.support.inloop import peer
 
 LIMIT_S = 30
@@ -34,6 +35,10 @@ async def test_failover_of_a_cluster() -> None:
             f"{witness.address} hears {lost.address} again",
         ]
         assert [line for line in told if line in wanted] == wanted
+        data = [(event.kind, event.fields) for event in replica.events]
+        assert ("marked_failed", {"peer": lost.address}) in data
+        assert ("became_primary", {"epoch": 7}) in data
+        assert ("slots_gained", {"slots": "0-5460", "slot_count": 5461}) in data
         times = [event.time_s for event in cluster.events]
         assert times == sorted(times)
         assert cluster.story.splitlines() == [str(event) for event in cluster.events]
@@ -84,6 +89,8 @@ async def test_errors_of_clients_and_faults() -> None:
             f"closes the connection of {address}: ERR Protocol error: expected '$', got '+'",
         ]
         assert [event.count for event in events] == [1, 3, 1, 1, 1, 1, 1, 1, 1]
+        assert events[5].kind == "error_reply"
+        assert events[5].fields == {"command": "GET", "code": "BUSY", "message": "BUSY later"}
         assert str(events[1]).endswith(" (×3)")
 
 
@@ -117,6 +124,13 @@ async def test_sentinels() -> None:
         assert f"{sentinel.address} +sdown master mymaster {address}" in group.story
         assert f"+switch-master mymaster {address} {group.primary.address.replace(':', ' ')}" in group.story
         assert "reconnection" not in group.story
+        story = Story()
+        for event in group.events:
+            story.note(event.node, event.kind, event.fields, event.time_s)
+        text = " ".join(entry.text for entry in story.entries)
+        assert f" {lost.address} as failed." in text
+        assert " for a leader in epoch 1." in text
+        assert f" clients that {group.primary.address} is the primary." in text
 
 
 def test_the_time_line_is_bounded_and_errors_are_counted() -> None:
@@ -125,6 +139,7 @@ def test_the_time_line_is_bounded_and_errors_are_counted() -> None:
     for number in range(2000):
         timeline.note("node", f"event {number}")
     assert len(timeline.events) == 1000
+    assert (timeline.events[-1].kind, timeline.events[-1].fields) == ("note", {"text": "event 1999"})
     now_s = 12.5
     for _ in range(5000):
         timeline.note_error("node", "GET MOVED", "MOVED 1")

@@ -1,0 +1,66 @@
+"""The kinds of events that nodes report, each with its text. The API page shows this table."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+Fields = Mapping[str, str | int | float]
+Happening = tuple[str, Fields]
+"""The kind and the fields of an event."""
+
+KINDS: Final[dict[str, tuple[str, str]]] = {
+    "started": ("starts", "The server has started."),
+    "stopped": ("is stopped", "The server has shut down."),
+    "killed": ("is killed", "The server has ended without saving."),
+    "paused": ("pauses[ for {seconds:g} s]", "The server is suspended."),
+    "resumed": ("resumes", "The server is told to end its pause."),
+    "reset": ("are reset", "FAULT RESET begins. The node is `all nodes`."),
+    "error_reply": (
+        "error to a client: {command}: {message}[: {keys}]",
+        "Also has `code`, such as `MOVED`. Only CROSSSLOT has `keys`.",
+    ),
+    "client_closed": ("closes the connection of {client}: {reason}", "For bad protocol or too much output."),
+    "module_missing": ("{advice}", "A client has sent a command of a module that is not loaded."),
+    "fault_began": ("fault {number} begins: {fault}", "Also has `peer` if only that node is affected."),
+    "fault_ended": ("fault {number} ends", "The fault is healed or used up."),
+    "request_hit": ("gets request {number}, with {fault}: {request}", "A fault run injects its fault."),
+    "met": ("meets {peer}", "A cluster node learns of another."),
+    "forgot": ("forgets {peer}", "It removes another from its table."),
+    "suspected": ("PFAIL of {peer}", "It has had no reply within the node timeout."),
+    "marked_failed": ("FAIL of {peer}", "It knows that a majority suspects the peer."),
+    "heard_again": ("hears {peer} again", "It clears PFAIL or FAIL."),
+    "asked_for_votes": ("asks for votes in epoch {epoch}", "A replica begins an election."),
+    "voted": ("votes for a replica of {primary} in epoch {epoch}", "A primary grants its vote."),
+    "became_primary": ("is a primary[, epoch {epoch}]", "A replica is promoted."),
+    "became_replica": ("is a replica of {primary}", "A cluster node follows a new primary."),
+    "slots_gained": ("owns slots {slots} now", "`slots` has at most 8 ranges; `slot_count` counts all."),
+    "slots_lost": ("owns slots {slots} no more", "Also has `slot_count`."),
+    "slot_migrating": ("slot {slot} goes to {peer}", "The source opens a slot for migration."),
+    "slot_importing": ("slot {slot} comes from {peer}", "The target opens it."),
+    "slot_closed": ("slot {slot} is not open any more", "The migration is finished or given up."),
+    "cluster_down": ("cluster state: fail", "The node replies with CLUSTERDOWN."),
+    "cluster_ok": ("cluster state: ok", "The node serves clients again."),
+    "sentinel": (
+        "{channel} {message}",
+        "A sentinel publishes an event, such as `+sdown`. Also has `peer` if that is about a server, "
+        "`primary` for `+switch-master`, and `epoch` for `+vote-for-leader`.",
+    ),
+    "note": ("{text}", "Any other text that a program has added."),
+}
+"""For each kind, the template of its text for `filled`, and its meaning."""
+
+
+def filled(template: str, fields: Fields) -> str:
+    """Put the fields into a template. A last part in square brackets is left out if its field is missing."""
+    required, _, optional = template.removesuffix("]").partition("[")
+    text = required.format_map(fields)
+    with suppress(KeyError):
+        text += optional.format_map(fields)
+    return text
+
+
+def text_of(kind: str, fields: Fields) -> str:
+    """The text of an event. Raises KeyError for an unknown kind or a missing field."""
+    return filled(KINDS[kind][0], fields)
