@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from docs.markup import table
 from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server, try_faults, virtual_time
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.faults import NodeFaults
@@ -18,6 +19,7 @@ from pyredis_cluster.testing.handles import (
     blocking,
 )
 from pyredis_cluster.testing.handles.remote import RemoteNode
+from pyredis_cluster.testing.simulation.world import ConfiguredHost, SimulatedWorld
 
 _ABOUT = """\
 What tests in Python can call. [The recipes](../tasks/recipes.md) show it in use.
@@ -77,6 +79,7 @@ def reference() -> str:
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
     parts += ["## `Event`", _text(Event), _event_kinds()]
+    parts += _simulated_world()
     return "\n\n".join(parts) + "\n"
 
 
@@ -96,6 +99,24 @@ def _fixtures() -> str:
         for name, value in vars(plugin).items()
         if type(value).__name__ == "FixtureFunctionDefinition" and name[0] != "_"
     )
+
+
+def _simulated_world() -> Iterator[str]:
+    yield "## `SimulatedWorld`"
+    yield f"`{_signature(SimulatedWorld, 'SimulatedWorld')}`, from `{SimulatedWorld.__module__}`"
+    yield f"{_text(SimulatedWorld)} See [the example](../tasks/sentinel.md#in-the-simulated-world)."
+    yield _members(SimulatedWorld, "close", "configured_host", "host", "run", "until")
+    yield "A host has these members, and `config_text` only if `configured_host` has made it:"
+    yield _members(ConfiguredHost, "config_text", "kill", "lose_power", "start", "stop")
+
+
+def _members(kind: type, *names: str) -> str:
+    def row(name: str) -> tuple[str, str]:
+        member = getattr(kind, name)
+        prefix = "await " if inspect.iscoroutinefunction(member) else ""
+        return f"`{prefix}{_signature(member, name) if callable(member) else name}`", _first_line(member)
+
+    return table(("member", "what it does"), map(row, names))
 
 
 def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:

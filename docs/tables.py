@@ -1,6 +1,6 @@
-"""Generates the reference pages for commands, directives and the testing API from the program.
+"""Generates the reference pages for commands, directives, options and the testing API from the program.
 
-    python -m docs.tables           writes commands.md, configuration.md and api.md in docs/reference/
+    python -m docs.tables           writes the pages that `PAGES` lists
 
 `facts/commands.txt` has each command and subcommand of Redis 7.4, the Redis version that introduced it, and
 its group, such as `string`, as COMMAND DOCS reports them. `facts/directives.txt` has each directive that
@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from docs.api import reference
+from docs.markup import MADE, table
+from docs.options import options_page
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.commands.sentinel.table import SENTINEL_COMMANDS
 from pyredis_cluster.config.config import Config
@@ -27,7 +29,6 @@ from pyredis_cluster.version import DEFAULT, RELEASES, Version, is_valkey
 T = TypeVar("T")
 
 DOCS = Path(__file__).parent
-_MADE = "<!-- Made by `python -m docs.tables`; change the declarations instead. -->"
 _ABOUT_COMMANDS = """\
 Every command and subcommand of Redis 7.2, and whether it is here, followed by
 [those of newer versions](#newer-than-72). They have all their options, with the replies and the errors of the
@@ -131,7 +132,7 @@ def command_page() -> str:
     for fact in sorted(facts(), key=lambda fact: fact.group):
         groups.setdefault(fact.group, []).append(fact)
     pages = [
-        _MADE,
+        MADE,
         "# Commands",
         _ABOUT_COMMANDS,
         table(
@@ -184,7 +185,7 @@ def configuration() -> str:
     )
     ours = [each for each in others if not each.since]
     pages = [
-        _MADE,
+        MADE,
         "# Configuration",
         _ABOUT_DIRECTIVES,
     ]
@@ -254,16 +255,11 @@ def _effect(directive: Directive) -> str:
     return "acts" if directive.acts else "kept"
 
 
-def table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
-    """A Markdown table with the header `head`."""
-    lines = [head, ("---",) * len(head), *rows]
-    return "\n".join(f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in line)} |" for line in lines)
-
-
 PAGES = {
     "reference/commands.md": command_page,
     "reference/configuration.md": configuration,
     "reference/api.md": reference,
+    "reference/options.md": options_page,
 }
 
 

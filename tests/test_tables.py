@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import importlib
+import re
 from types import SimpleNamespace
 
 import pytest
 
+from docs.options import VARIABLES
 from docs.tables import DOCS, PAGES, SENTINEL_LINES, SENTINEL_STATE, facts, supported
 from pyredis_cluster.sentinel.directives import OPTIONS
 from tests.conformance.command_table import command_docs
@@ -25,6 +28,21 @@ def test_there_is_no_command_that_redis_does_not_have() -> None:
 def test_all_lines_of_sentinel_conf_are_told() -> None:
     lines = {option.removeprefix(b"sentinel ").decode() for option in OPTIONS}
     assert lines == set(SENTINEL_LINES) | set(SENTINEL_STATE)
+
+
+@pytest.mark.slow
+def test_all_environment_variables_are_told() -> None:
+    name = r'("\w+"|\w+)'
+    reads = re.compile(
+        rf"(?:\benviron(?:\.\w+\(|\[)|getenv\(|envvar=)\s*{name}|{name} (?:not )?in os\.environ"
+    )
+    found = set()
+    for file in (DOCS.parent / "pyredis_cluster").rglob("*.py"):
+        module = ".".join(file.relative_to(DOCS.parent).with_suffix("").parts)
+        text = file.read_text("utf-8")
+        for word in map("".join, reads.findall(text) if "env" in text else ()):
+            found.add(word.strip('"') if '"' in word else getattr(importlib.import_module(module), word))
+    assert found == set(VARIABLES)
 
 
 @pytest.mark.slow

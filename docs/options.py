@@ -1,0 +1,123 @@
+"""The reference of command lines, pytest's options and environment variables, from their declarations."""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+from collections.abc import Container, Iterator
+
+import click
+
+from docs.markup import MADE, table
+from pyredis_cluster.cli.client.arguments import client
+from pyredis_cluster.cli.cluster_subcommands import cluster
+from pyredis_cluster.cli.commands import program
+from pyredis_cluster.cli.texts import HELP
+from pyredis_cluster.deployment.environment import FIELDS
+from pyredis_cluster.testing import plugin
+
+VARIABLES = {
+    "NO_COLOR": ("`status`, `cluster`", "If it is set, the output has no colours."),
+    "NOTIFY_SOCKET": ("a server with `supervised`", "The socket on which systemd is told of the state."),
+    "PYREDIS_CLI_HISTFILE": (
+        "`pyredis-cli`",
+        "The file of the history; `~/.pyredis_cli_history` by default.",
+    ),
+    "PYREDIS_CLUSTER_DIRECT": (
+        "servers in Python tests",
+        "With `no`, all clients use TCP, and no command runs"
+        " [in your thread](../tasks/your-test-process.md#commands-in-your-thread).",
+    ),
+    "PYREDIS_CLUSTER_HOME": (
+        "`up --detach`, `down`, `status`",
+        "Holds the files of [detached clusters](../tasks/running-a-cluster.md#in-the-background).",
+    ),
+    "REDISCLI_AUTH": ("`pyredis-cli`, `status`, `cluster`", "The password, unless an option gives one."),
+    "UPSTART_JOB": ("a server with `supervised`", "Says that Upstart has started the server."),
+}
+"""Who reads each environment variable, and its meaning. A test compares the names with the source."""
+
+_ABOUT = """\
+All command lines, the options of pytest and of its ini file, and the environment variables. The directives of
+redis.conf are in [Configuration](configuration.md), and the arguments of `Server`, `Cluster` and
+`SentinelGroup`, which their markers take too, in the [testing API](api.md)."""
+_ABOUT_SERVER = """\
+Without a subcommand, the program is one server and takes the arguments of redis-server: a file, and any
+[directive](configuration.md) as `--NAME VALUE`. `pyredis-sentinel` is `pyredis-cluster --sentinel`."""
+
+
+def options_page() -> str:
+    """The text of docs/reference/options.md."""
+    parts = [MADE, "# Options and variables", _ABOUT]
+    parts += ["## `pyredis-cluster`", _ABOUT_SERVER, f"```\n{HELP}\n```"]
+    for name, command in program.commands.items():
+        if command is not cluster:  # It is there only after it has been run in this process.
+            parts += _command("##", f"pyredis-cluster {name}", command)
+    parts += [*_cluster_commands(), *_command("##", "pyredis-cli", client), *_pytest(), *_variables()]
+    return "\n\n".join(parts) + "\n"
+
+
+def _command(level: str, name: str, command: click.Command, without: Container[object] = ()) -> Iterator[str]:
+    yield f"{level} `{name}`"
+    yield f"```\n{name} {' '.join(command.collect_usage_pieces(click.Context(command)))}\n```"
+    yield inspect.cleandoc(command.help or "")
+    if rows := [row for row in _rows(command) if row not in without]:
+        yield table(("option", "meaning"), rows)
+
+
+def _cluster_commands() -> Iterator[str]:
+    first, *others = filter(None, map(_rows, cluster.commands.values()))
+    shared = [row for row in first if all(row in rows for rows in others)]
+    yield "## `pyredis-cluster cluster`"
+    yield f"{cluster.help} All its commands but `help` take these options:"
+    yield table(("option", "meaning"), shared)
+    for name, command in cluster.commands.items():
+        yield from _command("###", f"pyredis-cluster cluster {name}", command, shared)
+
+
+def _rows(command: click.Command) -> list[tuple[str, str]]:
+    """The options of a command as `--help` shows them."""
+    context = click.Context(command)
+    records = (each.get_help_record(context) for each in command.params if isinstance(each, click.Option))
+    return [
+        (f"`{names}`", " ".join(text.split()).replace("<", "&lt;")) for names, text in filter(None, records)
+    ]
+
+
+class _Parser:
+    """Takes the place of pytest's parser, and keeps a row for each declaration."""
+
+    def __init__(self) -> None:
+        self.options: list[tuple[str, str]] = []
+        self.ini_options: list[tuple[str, str]] = []
+
+    def getgroup(self, *_: str) -> _Parser:
+        return self
+
+    def addoption(self, name: str, *, help: str, metavar: str = "", **_: object) -> None:
+        self.options.append((f"`{name} {metavar}`" if metavar else f"`{name}`", help))
+
+    def addini(self, name: str, help: str, type: str = "") -> None:
+        self.ini_options.append((f"`{name}`", help))
+
+
+def _pytest() -> Iterator[str]:
+    parser = _Parser()
+    for name in (plugin.__name__, *plugin.pytest_plugins):
+        importlib.import_module(name).pytest_addoption(parser)
+    yield "## Options of pytest"
+    yield (
+        "These belong to [the cluster check](../tasks/cluster-check.md) and to"
+        " [the runs with faults](../tasks/faults-at-every-request.md)."
+    )
+    yield table(("option", "meaning"), parser.options)
+    yield "## Options in pytest's ini file"
+    yield "[The recipes](../recipes/set-ups.md#options) have examples."
+    yield table(("option", "meaning"), sorted(parser.ini_options))
+
+
+def _variables() -> Iterator[str]:
+    yield "## Environment variables"
+    yield table(("variable", "read by", "meaning"), ((f"`{name}`", *row) for name, row in VARIABLES.items()))
+    names = ", ".join(f"`REDIS_{field.upper()}`" for field in FIELDS)
+    yield f"`pyredis-cluster run` [sets these](../tasks/any-test-suite.md#variables): {names}."
