@@ -25,17 +25,21 @@ apt_install() {
 
 # Usage: pytest ... || repeat_failed [OPTION...]
 # Real servers have a timing of their own, and share two cores with all that is tested beside them. So if at most three
-# tests failed, they are repeated once by themselves, and count if they fail again. They are listed here, and in the
-# file $PYREDIS_TEST_REPEATED, which `.ci/run` prints at its end.
+# tests failed, and all of them are marked `real_timing`, they are repeated once by themselves, and count if they fail
+# again. They are listed here, and in the file $PYREDIS_TEST_REPEATED, which `.ci/run` prints at its end.
 repeat_failed() {
     # Other exit codes mean that pytest did not run all tests, so passing the failed ones would prove nothing.
     [ $? = 1 ] || return 1
-    local failed files
+    local failed files marked test
     failed=$(.venv/bin/python -c 'import json, sys; print(*json.load(sys.stdin), sep="\n")' \
         <.pytest_cache/v/cache/lastfailed) || return 1
     [ -n "$failed" ] && [ "$(wc -l <<<"$failed")" -le 3 ] || return 1
-    sed 's/^/REPEATED /' <<<"$failed" | tee -a "${PYREDIS_TEST_REPEATED:-/dev/null}"
     # Only their files, because others may not import with old dependencies.
     mapfile -t files < <(cut -d: -f1 <<<"$failed" | sort -u)
+    marked=$(within 300 .venv/bin/python -m pytest -q --collect-only -m real_timing "$@" "${files[@]}") || true
+    while IFS= read -r test; do
+        grep -qxF -- "$test" <<<"$marked" || { echo "FAILED, and not marked real_timing: $test" && return 1; }
+    done <<<"$failed"
+    sed 's/^/REPEATED /' <<<"$failed" | tee -a "${PYREDIS_TEST_REPEATED:-/dev/null}"
     within 600 .venv/bin/python -m pytest -q --last-failed --last-failed-no-failures none "$@" "${files[@]}"
 }

@@ -1,4 +1,4 @@
-"""Settings for all tests: which ones run by default, the cache of compiled modules, and Ctrl-C."""
+"""Settings for all tests: which ones run by default, the seed, the cache of compiled modules, and Ctrl-C."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import pytest
 
 from tests.support.installed import put_tools_on_path
 from tests.support.lacking import Lacking
+from tests.support.seed import SEED
 
 _HERE: Final = Path(__file__).parent
 _SCENARIOS: Final = frozenset(("integration", "simulation"))
@@ -52,9 +53,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """Report real servers and tools that are missing."""
+    """Give Hypothesis the seed of the run. Report real servers and tools that are missing."""
+    if config.getoption("hypothesis_seed", None) is None:
+        config.option.hypothesis_seed = str(SEED)
     config.pluginmanager.register(Lacking(is_strict=os.environ.get("PYREDIS_TEST_STRICT") == "1"))
+
+
+def pytest_report_header() -> str:
+    """Name the seed of the run."""
+    return f"PYREDIS_TEST_SEED={SEED}"
 
 
 def _leaves_out_long_tests(config: pytest.Config) -> bool:
@@ -101,7 +110,9 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Report that tests were deselected, and how to run them."""
+    """Say how to get the failed tests' random choices again, and how to run the deselected tests."""
+    if terminalreporter.stats.keys() & {"failed", "error"}:
+        terminalreporter.write_line(f"PYREDIS_TEST_SEED={SEED} repeats the random choices of this run.")
     if _leaves_out_long_tests(config):
         terminalreporter.write_line("The tests that take long were left out: --all runs them, too.")
 

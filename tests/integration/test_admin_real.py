@@ -69,6 +69,7 @@ def slots_of(cluster: Spares, number: int) -> int:
 
 
 @pytest.mark.parametrize("server", SERVERS)
+@pytest.mark.real_timing
 def test_the_life_of_a_cluster(server: str) -> None:
     with cluster_of(server, 8, in_use=6, replicas=1) as cluster:
         require_clean(cluster)
@@ -168,6 +169,7 @@ def put_beside(cluster: Spares, number: int, key: str, value: str) -> None:
 
 
 @pytest.mark.parametrize("server", SERVERS)
+@pytest.mark.real_timing
 def test_whatever_is_wrong_with_slots_is_mended(server: str) -> None:
     with cluster_of(server, 3, in_use=3) as cluster:
         write_keys(cluster)

@@ -66,6 +66,7 @@ def mixed() -> Iterator[list[RunningServer]]:
 
 
 @pytest.mark.real_server
+@pytest.mark.real_timing
 def test_all_kinds_of_nodes_see_the_same_cluster(mixed: list[RunningServer]) -> None:
     seen, size = views(mixed[0]), len(mixed)
     assert sorted(view.slots for view in seen.values()) == sorted(
@@ -77,6 +78,7 @@ def test_all_kinds_of_nodes_see_the_same_cluster(mixed: list[RunningServer]) -> 
 
 @pytest.mark.real_server
 @pytest.mark.parametrize("victim", [OURS, REDIS_7_0, VALKEY_9_1])
+@pytest.mark.real_timing
 def test_a_killed_node_fails_on_all_in_time_and_comes_back(mixed: list[RunningServer], victim: str) -> None:
     server = next((server for server in mixed if server.name == victim), None)
     if server is None:
@@ -150,6 +152,7 @@ def test_shard_messages_cross_between_a_primary_of_ours_and_a_real_replica(name:
 
 @pytest.mark.real_server
 @pytest.mark.parametrize("name", [REDIS_7_0, REDIS_7_2, REDIS_7_4, VALKEY_9_1])
+@pytest.mark.real_timing
 def test_a_real_replica_takes_over_with_our_votes(name: str) -> None:
     """A real replica replaces its real primary. The other two nodes, which vote for it, are ours."""
     with running(OURS, OURS, name, name, options=QUICK_TO_FAIL) as servers:

@@ -90,6 +90,7 @@ def six() -> Iterator[list[RunningServer]]:
 
 
 @pytest.mark.real_server
+@pytest.mark.real_timing
 def test_redis_cli_makes_a_cluster_with_replicas_in_sync(six: list[RunningServer]) -> None:
     assert [view.flags for view in views(six[0]).values()].count(frozenset({"slave"})) == 3
     write(six[0].port, "made")
@@ -147,6 +148,7 @@ def calls_of(server: RunningServer, command: str) -> int:
 
 
 @pytest.mark.real_server
+@pytest.mark.real_timing
 def test_redis_cli_adds_a_replica_and_takes_it_away(six: list[RunningServer]) -> None:
     primary, _ = pairs(six)[0]
     with running(OURS) as (seventh,):
@@ -178,6 +180,7 @@ def test_a_replica_follows_another_primary_when_told(six: list[RunningServer]) -
 
 @pytest.mark.real_server
 @pytest.mark.parametrize("name", [REDIS_7_0, REDIS_7_2, VALKEY_9_1])
+@pytest.mark.real_timing
 def test_replicas_of_one_kind_under_primaries_of_another(name: str) -> None:
     """In one cluster, our node is a replica of a real primary, and a real node is a replica of ours."""
     with running(OURS, name, OURS, name) as servers:
@@ -239,6 +242,7 @@ def publish_in_a_shard(primary: RunningServer, replica: RunningServer) -> None:
 
 @pytest.mark.real_server
 @pytest.mark.parametrize("name", [OURS, REDIS_7_0, REDIS_7_2, VALKEY_9_1])
+@pytest.mark.real_timing
 def test_a_replica_takes_over_from_a_killed_primary(name: str) -> None:
     """Our replica replaces a killed primary of each kind, which then returns as a replica.
 

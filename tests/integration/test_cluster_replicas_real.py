@@ -18,6 +18,7 @@ from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1, needs_tool
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.real_server,
+    pytest.mark.real_timing,
     needs_tool("redis-cli"),
 ]
 

@@ -111,6 +111,7 @@ def test_slots_move_there_and_back_while_clients_write(name: str) -> None:
         assert "[WARNING]" not in check
 
 
+@pytest.mark.real_timing
 def test_a_new_node_gets_slots_and_an_emptied_one_becomes_a_replica() -> None:
     with running(*[OURS] * 3) as servers, running(OURS) as (fourth,):
         join(servers)

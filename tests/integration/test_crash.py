@@ -15,12 +15,12 @@ from tests.support.dataset import fill
 from tests.support.journal import Journal
 from tests.support.nodes import Node, started
 from tests.support.replicating import info, wait_until
+from tests.support.seed import SEED
 from tests.support.servers import OURS
 
 pytestmark = pytest.mark.slow
 
 CRASHES = int(os.environ.get("PYREDIS_TEST_CRASHES", "3"))
-SEED = int(os.environ.get("PYREDIS_TEST_SEED", str(time.time_ns() % 100_000)))
 CRASHES_OF_ONE_DATASET = 10
 WRITERS = 4
 ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")

@@ -78,6 +78,7 @@ def test_to_the_replica_and_back(primary: str, replica: str) -> None:
 
 
 @pytest.mark.parametrize(("primary", "replica"), PAIRS)
+@pytest.mark.real_timing
 def test_a_replica_that_does_not_answer(primary: str, replica: str) -> None:
     with replicating(primary, replica) as ((_, one), (second, two)):
         os.kill(second.pid, signal.SIGSTOP)

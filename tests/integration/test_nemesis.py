@@ -6,11 +6,11 @@
 from __future__ import annotations
 
 import os
-import time
 
 import pytest
 
 from tests.nemesis.life import live
+from tests.support.seed import SEED
 from tests.support.servers import needs_tool, our_program
 
 pytestmark = [
@@ -20,7 +20,6 @@ pytestmark = [
 ]
 
 DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "30"))
-SEED = int(os.environ.get("PYREDIS_TEST_SEED", str(time.time_ns() % 100_000)))
 
 
 def test_what_was_acknowledged_is_lost_to_failovers_alone() -> None:

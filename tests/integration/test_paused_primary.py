@@ -29,6 +29,7 @@ pytestmark = [
 
 
 @pytest.mark.parametrize("name", [OURS, pytest.param(REDIS_7_0, marks=pytest.mark.real_server)])
+@pytest.mark.real_timing
 def test_writes_that_waited_are_acknowledged_and_lost(name: str) -> None:
     with running(*[name] * 6, options=QUICK_TO_FAIL) as servers, ExitStack() as stack:
         form(servers[:3], servers[3:])

@@ -69,6 +69,7 @@ def play(name: str, scenario: Scenario) -> None:
 
 @pytest.mark.real_server
 @pytest.mark.parametrize("first", range(0, len(SCENARIOS), 5))
+@pytest.mark.real_timing
 def test_real_nodes_in_trouble(first: int) -> None:
     # The scenarios wait most of the time, so five of them run at once.
     with ThreadPoolExecutor(5) as threads:

@@ -101,6 +101,7 @@ def test_replication(source: str, target: str) -> None:
         assert_same_times(primary.client, replica.client)
 
 
+@pytest.mark.real_timing
 def test_events_of_expired_fields() -> None:
     seen = []
     with started(OURS_7_4, REDIS_7_4, options=("--notify-keyspace-events", "Ehg")) as nodes:

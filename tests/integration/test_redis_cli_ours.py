@@ -18,6 +18,7 @@ from tests.support.twins import Twins, twins
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.real_server,
+    pytest.mark.real_timing,
     needs_tool("redis-cli"),
 ]
 

@@ -18,13 +18,13 @@ from tests.support.digests import wait_for_same_data
 from tests.support.nodes import Node, started
 from tests.support.proxy import ThreadedProxy, proxied
 from tests.support.replicating import follow, info, wait_for_link, wait_for_replicas, wait_until
+from tests.support.seed import SEED
 from tests.support.servers import OURS, REDIS_7_0, VALKEY_9_1
 from tests.support.traffic import Traffic
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_server]
 
 DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "2"))
-SEED = int(os.environ.get("PYREDIS_TEST_SEED", str(time.time_ns() % 100_000)))
 OPTIONS = (
     *("--repl-diskless-sync-delay", "0", "--repl-timeout", "3", "--repl-ping-replica-period", "1"),
     *("--repl-backlog-size", "100kb", "--appendonly", "yes", "--appendfsync", "no"),

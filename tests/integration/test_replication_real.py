@@ -124,6 +124,7 @@ def test_streams_come_through_ours_whole(real: str) -> None:
 
 
 @pairs
+@pytest.mark.real_timing
 def test_cut_link_is_resumed_where_it_was(primary: str, replica: str) -> None:
     with linked(primary, replica) as ((source, copy), [link]):
         before = syncs(source.client)
@@ -137,6 +138,7 @@ def test_cut_link_is_resumed_where_it_was(primary: str, replica: str) -> None:
 
 
 @with_redis
+@pytest.mark.real_timing
 def test_silent_link_times_out_and_is_resumed(primary: str, replica: str) -> None:
     with linked(primary, replica) as ((source, copy), [link]):
         for node in (source, copy):
@@ -155,6 +157,7 @@ def test_silent_link_times_out_and_is_resumed(primary: str, replica: str) -> Non
 
 
 @with_redis
+@pytest.mark.real_timing
 def test_more_than_the_backlog_holds_means_a_full_synchronisation(primary: str, replica: str) -> None:
     with linked(primary, replica) as ((source, copy), [link]):
         assert source.client.call("CONFIG", "SET", "repl-backlog-size", "16kb") == b"+OK\r\n"
@@ -169,6 +172,7 @@ def test_more_than_the_backlog_holds_means_a_full_synchronisation(primary: str, 
 
 
 @pairs
+@pytest.mark.real_timing
 def test_restarted_primary_is_found_again(primary: str, replica: str) -> None:
     with linked(primary, replica) as ((source, copy), _):
         write_some(source, 50)
@@ -192,6 +196,7 @@ def test_restarted_primary_is_found_again(primary: str, replica: str) -> None:
 @pytest.mark.parametrize(
     "names", [(REDIS_7_0, OURS, REDIS_7_0), (VALKEY_9_1, OURS, VALKEY_9_1), (OURS, REDIS_7_0, OURS)]
 )
+@pytest.mark.real_timing
 def test_promoted_replica_is_followed_through_the_second_id(names: tuple[str, ...]) -> None:
     with started(*names) as (old, promoted, other):
         write_some(old, 100)
@@ -218,6 +223,7 @@ def test_promoted_replica_is_followed_through_the_second_id(names: tuple[str, ..
 
 
 @pairs
+@pytest.mark.real_timing
 def test_wait_counts_replicas_that_have_it(primary: str, replica: str) -> None:
     with linked(primary, replica) as ((source, copy), [link]):
         client = source.client
@@ -234,6 +240,7 @@ def test_wait_counts_replicas_that_have_it(primary: str, replica: str) -> None:
 
 
 @real_ones
+@pytest.mark.real_timing
 def test_chain_survives_a_cut_at_its_head(real: str) -> None:
     with linked(real, OURS, real) as ((first, middle, last), [head, _]):
         counts = syncs(first.client), syncs(middle.client)

@@ -132,6 +132,7 @@ def test_failover_swaps_the_roles(names: Sequence[str]) -> None:
 
 
 @pairs
+@pytest.mark.real_timing
 def test_keys_expire_on_the_primary_only(primary: str, replica: str) -> None:
     with started(primary, replica, options=COMMON) as (source, copy):
         follow(copy.client, source.port)
@@ -148,6 +149,7 @@ def test_keys_expire_on_the_primary_only(primary: str, replica: str) -> None:
 
 
 @pairs
+@pytest.mark.real_timing
 def test_stale_replica_serves_or_not(primary: str, replica: str) -> None:
     with started(primary, replica, options=COMMON) as (source, copy), proxied(source.port) as link:
         source.client.call("SET", "k", "v")
@@ -165,6 +167,7 @@ def test_stale_replica_serves_or_not(primary: str, replica: str) -> None:
 
 
 @pairs
+@pytest.mark.real_timing
 def test_too_few_good_replicas(primary: str, replica: str) -> None:
     with started(primary, replica, options=COMMON) as (source, copy), proxied(source.port) as link:
         configure(source, min_replicas_to_write="1", min_replicas_max_lag="2")
@@ -181,6 +184,7 @@ def test_too_few_good_replicas(primary: str, replica: str) -> None:
 
 
 @pairs
+@pytest.mark.real_timing
 def test_large_values_over_a_slow_link(primary: str, replica: str) -> None:
     with started(primary, replica, options=COMMON) as (source, copy), proxied(source.port) as link:
         source.client.call("SET", "first", b"x" * 3_000_000)
@@ -197,6 +201,7 @@ def test_large_values_over_a_slow_link(primary: str, replica: str) -> None:
 
 
 @pytest.mark.parametrize(("primary", "replica"), [(OURS, VALKEY_9_1), (VALKEY_9_1, OURS)])
+@pytest.mark.real_timing
 def test_waitaof_counts_what_is_on_disk(primary: str, replica: str) -> None:
     with started(primary, replica, options=COMMON) as (source, copy), proxied(source.port) as link:
         client = source.client

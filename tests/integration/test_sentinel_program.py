@@ -146,6 +146,7 @@ def test_the_file_is_rewritten_as_redis_does(name: str, tmp_path: Path, port: in
 
 @posix_only
 @pytest.mark.real_server
+@pytest.mark.real_timing
 def test_the_whole_log_is_that_of_redis(tmp_path: Path, port: int, real: Program) -> None:
     logs = []
     for program in (real, OURS):

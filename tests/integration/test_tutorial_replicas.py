@@ -86,6 +86,7 @@ def test_a_write_to_the_primary_is_read_on_both_replicas(tmp_path: Path) -> None
 
 
 @pytest.mark.real_server
+@pytest.mark.real_timing
 def test_info_replication_is_that_of_redis(tmp_path: Path) -> None:
     real = find_real_servers().get(REDIS_7_2) or find_real_servers().get(REDIS_7_0)
     if real is None:

@@ -15,6 +15,12 @@ from tests.support.installed import put_tools_on_path
 from tests.support.repeated import list_repeated
 
 _MOST_REPEATED = 3
+_WITH_TIMERS = (
+    *("cluster/", "sentinel/", "integration/"),
+    *("unit/functions", "unit/info", "unit/introspection", "unit/lazyfree", "unit/pause", "unit/scripting"),
+    *("unit/slowlog", "unit/wait"),
+)
+"""Files whose tests race with the suite's own timers. Others try random data, and are never repeated."""
 
 
 @click.command()
@@ -32,8 +38,8 @@ _MOST_REPEATED = 3
 def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) -> None:
     """Play FILES (unit/wait, cluster/02-failover, …), by default those in selection.txt.
 
-    Fails if a test fails that exceptions.txt doesn't have, or if one passes that it has. Many tests depend on
-    time, so if at most three files fail and none hangs, they are played once more, one after the other.
+    Fails if a test fails that exceptions.txt doesn't have, or if one passes that it has. If at most three
+    files fail, all of them race with timers and none hangs, they are played once more, one after the other.
     """
     put_tools_on_path()
     # Some tests end a command line with an option that lacks its value, and would get ours as the value.
@@ -47,7 +53,9 @@ def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) ->
     with ThreadPoolExecutor(jobs) as pool:
         results = pool.map(suite.play, files or read_selection())
         failed = [result for result in results if not report(result)]
-    if len(failed) <= _MOST_REPEATED and not any(result.hangs for result in failed):
+    if len(failed) <= _MOST_REPEATED and all(
+        result.file.startswith(_WITH_TIMERS) and not result.hangs for result in failed
+    ):
         for result in failed:
             list_repeated(f"Redis's own suite, {result.file}")
         failed = [result for result in failed if not report(suite.play(result.file))]

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,7 +12,7 @@ import pytest
 from pyredis_cluster.deployment.ports import PortReservation
 from tests.clients.driver.parts import Parts
 from tests.clients.driver.processes import place
-from tests.clients.driver.program import HangError
+from tests.clients.driver.program import HangError, ProgramError, WrongError
 from tests.support import lacking
 
 pytest_plugins = "pytester"
@@ -19,16 +22,68 @@ from tests.support.servers import skip_without
 def test_required(): skip_without("redis-7.2")
 def test_other(): skip_without("valkey-8.1")
 """
+FAILING_ONCE = """
+import pathlib, pytest
+def fail_once(name):
+    if not pathlib.Path(name).exists():
+        pathlib.Path(name).touch()
+        pytest.fail(name)
+@pytest.mark.real_timing
+def test_timing(): fail_once("late")
+def test_chaos(): fail_once("lost")
+"""
+TESTS = Path(__file__).parents[1]
 
 
-@pytest.mark.parametrize(("error", "failed", "listed"), [(OSError, 0, "REPEATED part\n"), (HangError, 1, "")])
-def test_a_failed_part_is_repeated_and_listed_unless_it_hangs(
-    error: type[Exception], failed: int, listed: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
+@pytest.mark.parametrize(
+    ("selected", "code", "said"),
+    [
+        ("timing", 0, "REPEATED test_it.py::test_timing"),
+        ("timing or chaos", 1, "FAILED, and not marked real_timing: test_it.py::test_chaos"),
+    ],
+)
+def test_only_marked_tests_are_repeated(selected: str, code: int, said: str, tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(FAILING_ONCE)
+    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = real_timing")
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+    script = '. "$0"; .venv/bin/python -m pytest -q -k "$1" || repeat_failed'
+    result = subprocess.run(
+        ["bash", "-euc", script, TESTS.parent / ".ci/shared.sh", selected],
+        cwd=tmp_path,
+        env={**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYREDIS_TEST_REPEATED": os.devnull},
+        capture_output=True,
+        text=True,
+    )
+    assert result.returncode == code, result
+    assert said in result.stdout.splitlines()
+
+
+def test_no_test_with_the_seed_of_the_run_may_be_repeated() -> None:
+    texts = [path.read_text("utf-8") for path in TESTS.glob("integration/test_*.py")]
+    seeded = [text for text in texts if "import SEED" in text]
+    assert seeded
+    assert not any("real_timing" in text for text in seeded)
+
+
+@pytest.mark.parametrize(
+    ("error", "failed", "listed"),
+    [
+        (ProgramError("set: ! Command timed out"), 0, "REPEATED part\n"),
+        (subprocess.CalledProcessError(1, "program", "i/o timeout"), 0, "REPEATED part\n"),
+        (subprocess.CalledProcessError(1, "program --timeout 1", "RuntimeError: a job is lost"), 1, ""),
+        (WrongError("a write is lost after a timeout"), 1, ""),
+        (HangError("timeout"), 1, ""),
+    ],
+)
+def test_a_failed_part_is_repeated_and_listed_only_after_a_timeout_of_its_library(
+    error: Exception, failed: int, listed: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     repeated = tmp_path / "repeated"
     repeated.touch()
     monkeypatch.setenv("PYREDIS_TEST_REPEATED", str(repeated))
-    errors = [error()]
+    errors = [error]
 
     def fails_once() -> str:
         if errors:

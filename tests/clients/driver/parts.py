@@ -1,7 +1,8 @@
-"""Runs the parts of a test, such as builds and programs, counts them, and repeats those that failed."""
+"""Runs the parts of a test, such as builds and programs, counts them, and repeats those that timed out."""
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import threading
@@ -9,15 +10,25 @@ import time
 import traceback
 from collections.abc import Callable, Iterable
 
-from tests.clients.driver.program import HangError
+from tests.clients.driver.program import HangError, ProgramError
 from tests.support.repeated import list_repeated
 
 BUILT = "built for "
 """How the names of builds begin. A build is never repeated, since nothing that needs it has run."""
 
 _MOST_REPEATED = 3
-_HANGS = (HangError, subprocess.TimeoutExpired)
-"""A program that hangs is never repeated, since a server that hangs only at times would then pass."""
+_TIMEOUT = re.compile("timed? ?out|deadline exceeded|temporarily unavailable", re.IGNORECASE)
+
+
+def _met_its_own_timeout(error: Exception) -> bool:
+    """Whether a program gave up because a timer of its library ran out.
+
+    A wrong result is no such case. Nor is a hang, since a server that hangs only at times would then pass.
+    """
+    if isinstance(error, subprocess.CalledProcessError):
+        return bool(_TIMEOUT.search(error.output or ""))
+    is_answer = isinstance(error, ProgramError) and not isinstance(error, HangError)
+    return is_answer and bool(_TIMEOUT.search(str(error)))
 
 
 class Parts:
@@ -38,7 +49,7 @@ class Parts:
             with self._lock:
                 print(f"FAILED {name}: {error}\n{text}", flush=True)
                 self.failed += 1
-                if not name.startswith(BUILT) and not isinstance(error, _HANGS):
+                if not name.startswith(BUILT) and _met_its_own_timeout(error):
                     self._failures.append((name, run))
             return False
         with self._lock:
@@ -58,9 +69,9 @@ class Parts:
         return not missing
 
     def _repeat_failed(self) -> None:
-        """If at most three parts have failed, repeat each by itself, and count only new failures.
+        """If at most three parts have failed, all by timeouts, repeat each, and count only new failures.
 
-        The first failure may come from a client's own short timeouts, because many servers run at once.
+        A client's own short timeouts can run out because many servers run at once.
         """
         if 0 < self.failed == len(self._failures) <= _MOST_REPEATED:
             failures, self._failures, self.failed = self._failures, [], 0
