@@ -83,7 +83,7 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
     import asyncio
 
     from pyredis_cluster.cli.web.page import live_page
-    from pyredis_cluster.cli.web.site import Site
+    from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
     with contextlib.closing(_observer(address, credentials)) as observer:
         try:
@@ -91,10 +91,10 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
         except AdminError as error:
             return _fail(error, is_json=is_json)
     note = f"Read-only: the nodes are polled every {interval_s:g} s, so their messages are not shown."
-    site = Site(lambda _: credentials, [seed], is_read_only=True, note=note, poll_s=interval_s)
+    watched = WatchedNodes(lambda _: credentials, [seed], is_read_only=True, note=note, poll_s=interval_s)
 
     async def serve() -> None:
-        async with live_page(site) as web:
+        async with live_page(watched) as web:
             click.echo(json.dumps({"web": web}) if is_json else f"The page is at {web}\nCtrl-C ends it.")
             await asyncio.Future()
 

@@ -82,7 +82,7 @@ MODULES: Final = {
     "sorted_sets.pops": "bzmpop bzpopmax bzpopmin zmpop zpopmax zpopmin",
     "sorted_sets.ranges": "zrange zrangebylex zrangebyscore zrangestore zrevrange zrevrangebylex "
     "zrevrangebyscore",
-    "sorted_sets.spans": "zcount zlexcount zremrangebylex zremrangebyrank zremrangebyscore",
+    "sorted_sets.count_and_remove": "zcount zlexcount zremrangebylex zremrangebyrank zremrangebyscore",
     "streams.claims": "xautoclaim xclaim xpending",
     "streams.deletion": "",
     "streams.entries": "xadd xdel xlen xrange xrevrange xsetid xtrim",

@@ -102,12 +102,12 @@ CLIENT_ROOMS = (
 
 WEB_ROOMS = (
     ("page",),
-    ("server", "visit"),
-    ("show",),
+    ("browser_tab", "server"),
+    ("page_state",),
     ("actions",),
     ("stepping",),
     ("console", "plans", "source", "traffic"),
-    ("client", "frame", "pace", "site", "taps"),
+    ("client", "frame", "pace", "taps", "watched_nodes"),
 )
 """The modules of `cli/web/`, in the same way."""
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Detached, Home, all_detached
-from pyredis_cluster.cli.up.launch import start_apart
+from pyredis_cluster.cli.up.launch import start_background_process
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError, write_privately
 
@@ -62,7 +62,7 @@ def _start(home: Home, words: Sequence[str]) -> Detached:
     """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
     home.log.unlink(missing_ok=True)
     with home.log.open("ab") as log:
-        process = start_apart(
+        process = start_background_process(
             "pyredis_cluster", words, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT
         )
     try:

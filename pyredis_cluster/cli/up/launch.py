@@ -50,12 +50,14 @@ def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launc
     return launched
 
 
-def start_apart(module: str, arguments: Sequence[str], **streams: Any) -> subprocess.Popen[bytes]:
+def start_background_process(
+    module: str, arguments: Sequence[str], **streams: Any
+) -> subprocess.Popen[bytes]:
     """Run a module in a new process, which neither Ctrl-C nor the end of the terminal reaches.
 
     `streams` are `stdin`, `stdout` and `stderr` of `subprocess.Popen`. Raises OSError.
     """
-    apart: dict[str, Any] = {"start_new_session": True}
+    options: dict[str, Any] = {"start_new_session": True}
     python = sys.executable
     if sys.platform == "win32":
         # The python.exe of a virtual environment only starts another process, whose id would be unknown here.
@@ -63,13 +65,13 @@ def start_apart(module: str, arguments: Sequence[str], **streams: Any) -> subpro
         python = getattr(sys, "_base_executable", python)
         # A process that prints nothing on this console gets a hidden one, and so outlives this one.
         console = subprocess.CREATE_NO_WINDOW if "stderr" in streams else 0
-        apart = {
+        options = {
             "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP | console,
             "env": {**os.environ, "__PYVENV_LAUNCHER__": sys.executable},
         }
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
     safe_path = [] if Path(__file__).resolve().parents[3] == Path.cwd() else ["-P"]
-    return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **apart)
+    return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **options)
 
 
 def spawn(name: str) -> Launched:
@@ -77,7 +79,7 @@ def spawn(name: str) -> Launched:
     from pyredis_cluster.deployment.processes.node import Launched
 
     # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
-    process = start_apart(
+    process = start_background_process(
         "pyredis_cluster.cli.up.node", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     )
     assert process.stdin is not None

@@ -11,7 +11,7 @@ from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.up.hosting import Nodes
 from pyredis_cluster.cli.up.report import endpoints_of
 from pyredis_cluster.cli.web.page import live_page
-from pyredis_cluster.cli.web.site import Site
+from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
 
 def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
@@ -23,16 +23,18 @@ def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
     needs_login = bool(endpoints.username or endpoints.password)
     login = Credentials(endpoints.username or None, endpoints.password if needs_login else None, tls)
     sentinels = {f"{host}:{port}" for host, port in endpoints.sentinels}
-    site = Site(lambda to: Credentials(tls=tls) if to in sentinels else login, timeline=fleet.timeline)
+    watched = WatchedNodes(
+        lambda to: Credentials(tls=tls) if to in sentinels else login, timeline=fleet.timeline
+    )
     if not fleet.is_local:
         seeds = [Address(options.host, port, 0) for port in options.shape.ports]
         note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
-        return live_page(replace(site, seeds=seeds, note=note))
+        return live_page(replace(watched, seeds=seeds, note=note))
     keeps_data = options.directory is not None
     note = "With --dir, the nodes and their data stay: there is no reset, and no new node." * keeps_data
     return live_page(
         replace(
-            site,
+            watched,
             members=lambda: fleet.deployment.nodes,
             clock=fleet.clock,
             add_node=fleet.deployment.add_node if options.shape.is_cluster and not keeps_data else None,

@@ -10,8 +10,8 @@ from typing import Final
 from pyredis_cluster.cli.web import plans
 from pyredis_cluster.cli.web.client import Client
 from pyredis_cluster.cli.web.plans import Order, Plan, Step
-from pyredis_cluster.cli.web.site import RefusalError, Site
 from pyredis_cluster.cli.web.stepping import next_step
+from pyredis_cluster.cli.web.watched_nodes import RefusalError, WatchedNodes
 from pyredis_cluster.diagnosis.survey import Survey
 
 _JOIN_LIMIT_S: Final = 30.0
@@ -26,23 +26,23 @@ _PLANS: Final[Mapping[str, Callable[[Order], Plan]]] = {
 }
 
 
-def allowed(site: Site) -> list[str]:
-    """The names of all that a page of this site may ask for, besides the picture."""
-    if site.is_read_only:
+def allowed(watched: WatchedNodes) -> list[str]:
+    """The names of all that a page of these nodes may ask for, besides the picture."""
+    if watched.is_read_only:
         return []
     names = ["console", "traffic", "failover", "takeover", "step"]
-    if site.clock is not None:
+    if watched.clock is not None:
         names += ["speed", "kill", "start", "pause", "resume", "partition", "heal", "move"]
-        names += [] if site.keeps_data else ["reset"]
-        names += [] if site.add_node is None else ["add", "remove"]
+        names += [] if watched.keeps_data else ["reset"]
+        names += [] if watched.add_node is None else ["add", "remove"]
     return names
 
 
 class Actions:
     """Plans and runs actions, one at a time. `survey` returns the present facts of the nodes."""
 
-    def __init__(self, site: Site, survey: Callable[[], Survey], client: Client) -> None:
-        self._site = site
+    def __init__(self, watched: WatchedNodes, survey: Callable[[], Survey], client: Client) -> None:
+        self._watched = watched
         self._survey = survey
         self._client = client
         self._turn = asyncio.Lock()
@@ -67,14 +67,14 @@ class Actions:
         self._client.close()
 
     def _order(self, fields: Mapping[str, object]) -> Order:
-        return Order(fields, self._survey(), [f"{each.host}:{each.port}" for each in self._site.members()])
+        return Order(fields, self._survey(), [f"{each.host}:{each.port}" for each in self._watched.members()])
 
     async def _plan(self, fields: Mapping[str, object]) -> Plan:
         name, order = str(fields.get("action")), self._order(fields)
-        if name not in allowed(self._site) or name not in (*_PLANS, "step", "add"):
-            raise RefusalError(f"This page has no action {name}. {self._site.note}".rstrip())
+        if name not in allowed(self._watched) or name not in (*_PLANS, "step", "add"):
+            raise RefusalError(f"This page has no action {name}. {self._watched.note}".rstrip())
         if name == "step":
-            return await next_step(order, self._client, self._site.credentials(order.node("to").address))
+            return await next_step(order, self._client, self._watched.credentials(order.node("to").address))
         if name == "add":
             role = f"a replica of {order.primary('node').address}" if "node" in fields else "an empty primary"
             return Plan(f"Add {role}", [])
@@ -86,7 +86,7 @@ class Actions:
 
     def _commands_to_add(self, fields: Mapping[str, object]) -> list[str]:
         """The commands that add a node in a process of its own. The page starts its node in this process."""
-        order, last = self._order(fields), max(self._site.members(), key=lambda each: each.port)
+        order, last = self._order(fields), max(self._watched.members(), key=lambda each: each.port)
         port, known = last.port + 1, order.fault().address
         add = f"pyredis-cluster cluster add-node {last.host}:{port} {known}"
         if "node" in fields:
@@ -95,11 +95,11 @@ class Actions:
 
     async def _add(self, fields: Mapping[str, object]) -> list[Step]:
         """Start a node and introduce it to the others. Returns the step that makes it a replica, if any."""
-        assert self._site.add_node is not None
+        assert self._watched.add_node is not None
         primary_id = self._order(fields).node().node_id if "node" in fields else ""
         try:
             async with asyncio.timeout(_JOIN_LIMIT_S):
-                member = await self._site.add_node()
+                member = await self._watched.add_node()
         except TimeoutError:
             raise RefusalError("The new node has not met all others yet. It goes on trying.") from None
         except (OSError, RuntimeError) as error:

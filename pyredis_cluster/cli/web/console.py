@@ -9,7 +9,7 @@ from typing import Final, TypedDict
 from pyredis_cluster.cli.client.formats import formatted, is_report
 from pyredis_cluster.cli.client.replies import Kind, Reply
 from pyredis_cluster.cli.web.client import Client, Hop
-from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 

@@ -1,4 +1,4 @@
-"""Runs the live page of a site in the present event loop."""
+"""Runs the live page in the present event loop."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from typing import Final
 
 from websockets.asyncio.server import ServerConnection
 
+from pyredis_cluster.cli.web.browser_tab import BrowserTab
+from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.server import serving
-from pyredis_cluster.cli.web.show import Show
-from pyredis_cluster.cli.web.site import Site
-from pyredis_cluster.cli.web.visit import Visit
+from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 
 _FRAME_S: Final = 0.2
 _UNWATCHED_S: Final = 1.0
@@ -22,25 +22,25 @@ _SHARE: Final = 0.03
 
 
 @contextlib.asynccontextmanager
-async def live_page(site: Site) -> AsyncIterator[str]:
+async def live_page(watched: WatchedNodes) -> AsyncIterator[str]:
     """Serve the page during the block, and yield its address. Raises OSError."""
-    show, visits, is_wanted = Show(site), set[Visit](), asyncio.Event()
+    state, tabs, is_wanted = PageState(watched), set[BrowserTab](), asyncio.Event()
 
     async def attend(connection: ServerConnection) -> None:
-        visits.add(visit := Visit(show, connection, is_wanted.set))
+        tabs.add(tab := BrowserTab(state, connection, is_wanted.set))
         is_wanted.set()
         try:
-            await visit.attend()
+            await tab.attend()
         finally:
-            visits.remove(visit)
+            tabs.remove(tab)
 
     async def draw() -> None:
         while True:
             begun_s = time.thread_time()
-            show.look(is_watched=bool(visits))
-            for visit in visits:
-                visit.draw()
-            rest_s = max((time.thread_time() - begun_s) / _SHARE, _FRAME_S if visits else _UNWATCHED_S)
+            state.look(is_watched=bool(tabs))
+            for tab in tabs:
+                tab.draw()
+            rest_s = max((time.thread_time() - begun_s) / _SHARE, _FRAME_S if tabs else _UNWATCHED_S)
             is_wanted.clear()
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(is_wanted.wait(), rest_s)
@@ -52,7 +52,7 @@ async def live_page(site: Site) -> AsyncIterator[str]:
             yield address
     finally:
         drawing.cancel()
-        await show.close()
+        await state.close()
 
 
 def _report_failure(task: asyncio.Task[None]) -> None:

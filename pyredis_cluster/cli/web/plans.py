@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 from pyredis_cluster.diagnosis.wording import listed, slots_text
 from pyredis_cluster.protocol.slot_ranges import bits_of

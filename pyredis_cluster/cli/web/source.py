@@ -11,7 +11,7 @@ from pyredis_cluster.admin.errors import AdminError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink
 from pyredis_cluster.admin.observing import Observer
 from pyredis_cluster.admin.surveying import facts_from
-from pyredis_cluster.cli.web.site import Site
+from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.survey import Facts, Survey
 
 _LIMIT_S: Final = 1.5
@@ -19,10 +19,10 @@ _AT_ONCE: Final = 32
 
 
 class Source:
-    """Makes surveys of a site without waiting for any node."""
+    """Makes surveys without waiting for any node."""
 
-    def __init__(self, site: Site) -> None:
-        self._site = site
+    def __init__(self, watched: WatchedNodes) -> None:
+        self._watched = watched
         self._observer = Observer(self._dial, Address("", 0, 0))
         self._threads = ThreadPoolExecutor(_AT_ONCE, "poll")
         self._polls: dict[str, asyncio.Task[None]] = {}
@@ -41,12 +41,12 @@ class Source:
             named = {addresses.get(each.node_id, each.address) for each in others if each.doubt != "lost"}
             # A cluster node that all others have forgotten has left.
             known = named if asked[0].is_cluster else named | known
-        self._poll_only((known | set(map(str, self._site.seeds))) - own.keys())
+        self._poll_only((known | set(map(str, self._watched.seeds))) - own.keys())
         nodes = [node for node in nodes if node.beliefs or node.address in known]
         return Survey(nodes)
 
     def _own(self) -> dict[str, Facts]:
-        members = self._site.members()
+        members = self._watched.members()
         if not members:
             return {}
         # Imported here, because `status --web` needs no part of the server.
@@ -66,7 +66,7 @@ class Source:
         loop = asyncio.get_running_loop()
         while True:
             self._polled[str(address)] = await loop.run_in_executor(self._threads, self._ask, address)
-            await asyncio.sleep(self._site.poll_s)
+            await asyncio.sleep(self._watched.poll_s)
 
     def _ask(self, address: Address) -> Facts:
         try:
@@ -75,7 +75,7 @@ class Source:
             return Facts(str(address), state="unreachable", failure=error.cause)
 
     def _dial(self, address: Address) -> Link:
-        credentials = self._site.credentials(str(address))
+        credentials = self._watched.credentials(str(address))
         try:
             return NodeLink(address, credentials, _LIMIT_S)
         except ReplyError as error:

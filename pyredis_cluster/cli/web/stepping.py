@@ -10,7 +10,7 @@ from typing import Final
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.cli.web.client import Client
 from pyredis_cluster.cli.web.plans import Order, Plan, Step
-from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.cli.web.watched_nodes import RefusalError
 from pyredis_cluster.diagnosis.survey import Facts, OpenSlot
 from pyredis_cluster.diagnosis.wording import counted
 

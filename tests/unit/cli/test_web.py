@@ -19,11 +19,11 @@ from websockets.asyncio.client import ClientConnection, connect
 from pyredis_cluster import Cluster, SentinelGroup, virtual_time
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.link import Credentials
+from pyredis_cluster.cli.web.browser_tab import BrowserTab
 from pyredis_cluster.cli.web.console import located
 from pyredis_cluster.cli.web.page import live_page
-from pyredis_cluster.cli.web.show import Show
-from pyredis_cluster.cli.web.site import Site
-from pyredis_cluster.cli.web.visit import Visit
+from pyredis_cluster.cli.web.page_state import PageState
+from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
 from pyredis_cluster.testing.servers.hosted import Hosted
 
@@ -39,8 +39,8 @@ UPGRADE = {
 }
 
 
-def site_of(servers: Hosted[Any]) -> Site:
-    return Site(
+def watched_nodes_of(servers: Hosted[Any]) -> WatchedNodes:
+    return WatchedNodes(
         lambda _: Credentials(password=PASSWORD),
         members=lambda: servers.nodes,
         timeline=servers.surroundings.timeline,
@@ -81,8 +81,8 @@ class Page:
 
 
 @contextlib.asynccontextmanager
-async def opened(site: Site) -> AsyncIterator[Page]:
-    async with asyncio.timeout(30), live_page(site) as web:
+async def opened(watched: WatchedNodes) -> AsyncIterator[Page]:
+    async with asyncio.timeout(30), live_page(watched) as web:
         origin: Any = f"http://{urlsplit(web).netloc}"
         async with connect(f"ws{web.removeprefix('http')}socket", origin=origin, max_queue=1000) as socket:
             yield Page(socket)
@@ -99,7 +99,7 @@ async def status_of(web: str, path: str, **headers: str) -> int:
 
 
 async def test_requests_need_the_secret_and_the_own_host_and_origin() -> None:
-    async with live_page(Site(lambda _: Credentials())) as web:
+    async with live_page(WatchedNodes(lambda _: Credentials())) as web:
         _, host, home, _, _ = urlsplit(web)
         port, own = host.partition(":")[2], f"http://{host}"
         assert host.startswith("127.0.0.1:")
@@ -129,7 +129,7 @@ def test_without_the_option_no_web_server_is_imported() -> None:
 
 
 async def test_the_console_hides_passwords_and_names_its_limits() -> None:
-    async with Cluster(config=CONFIG) as cluster, opened(site_of(cluster)) as page:
+    async with Cluster(config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
         a, b = (node.address for node in cluster.nodes[:2])
         await page.frame()
 
@@ -174,7 +174,7 @@ def test_the_marked_part_of_a_key_is_the_hashed_one(key: bytes, parts: list[str]
 async def test_bad_requests_are_refused_with_their_cause() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0, config=CONFIG) as cluster:
         a, b = (node.address for node in cluster.nodes)
-        async with opened(replace(site_of(cluster), keeps_data=True, note="Data stays.")) as page:
+        async with opened(replace(watched_nodes_of(cluster), keeps_data=True, note="Data stays.")) as page:
             for text in ("{", "[]", '{"kind": ["act"]}'):
                 assert (await page.send(text)).startswith("A request is a JSON object")
             for fields, refusal in (
@@ -206,7 +206,7 @@ async def test_bad_requests_are_refused_with_their_cause() -> None:
 async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None:
     async with (
         Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster,
-        opened(site_of(cluster)) as page,
+        opened(watched_nodes_of(cluster)) as page,
     ):
         old = cluster.nodes[0].address
         numbers = {node["name"]: node["number"] for node in (await page.frame())["nodes"]}
@@ -225,7 +225,9 @@ async def test_a_replica_is_added_promoted_and_its_old_primary_removed() -> None
 async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> None:
     async with Cluster(replicas_per_primary=0, node_timeout_ms=1000, config=CONFIG) as cluster:
         own = list(cluster.nodes)
-        async with opened(replace(site_of(cluster), members=lambda: own, timeline=None, poll_s=0.05)) as page:
+        async with opened(
+            replace(watched_nodes_of(cluster), members=lambda: own, timeline=None, poll_s=0.05)
+        ) as page:
 
             def states(frame: dict[str, Any]) -> list[str]:
                 return [node["state"] for node in frame["nodes"] if node["name"] == other.address]
@@ -240,7 +242,7 @@ async def test_a_node_of_another_process_is_polled_and_can_be_forgotten() -> Non
 
 
 async def test_the_clock_stops_and_runs_faster() -> None:
-    async with Cluster(primaries=1, config=CONFIG) as cluster, opened(site_of(cluster)) as page:
+    async with Cluster(primaries=1, config=CONFIG) as cluster, opened(watched_nodes_of(cluster)) as page:
 
         async def passed_s(speed: float) -> float:
             """The seconds that pass for the nodes during two frames, divided by the real ones."""
@@ -257,7 +259,7 @@ async def test_the_clock_stops_and_runs_faster() -> None:
 
 
 async def test_faults_are_not_sent_to_sentinels() -> None:
-    async with SentinelGroup(replicas=0, config=CONFIG) as group, opened(site_of(group)) as page:
+    async with SentinelGroup(replicas=0, config=CONFIG) as group, opened(watched_nodes_of(group)) as page:
         primary, sentinel = group.primary, group.sentinels[0]
         assert (await page.ask("act", action="kill", node=primary.address)).startswith(
             "One server has to stay"
@@ -269,8 +271,10 @@ async def test_faults_are_not_sent_to_sentinels() -> None:
 async def test_a_polled_group_is_read_only() -> None:
     async with SentinelGroup(replicas=1, config={"requirepass": PASSWORD}) as group:
         seed = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
-        site = Site(lambda _: Credentials(password=PASSWORD), [seed], is_read_only=True, poll_s=0.05)
-        async with opened(site) as page:
+        watched = WatchedNodes(
+            lambda _: Credentials(password=PASSWORD), [seed], is_read_only=True, poll_s=0.05
+        )
+        async with opened(watched) as page:
             frame = await page.frame(lambda frame: [each["state"] for each in frame["nodes"]] == ["up"] * 5)
             assert frame["reasons"][0]["text"].endswith("with 1 replica in sync, watched by 3 sentinels.")
             assert frame["allowed"] == []
@@ -298,15 +302,15 @@ def size_of(root: object, *, without: object) -> int:
 @virtual_time(limit_s=7200)
 async def test_memory_is_bounded_even_for_a_page_that_reads_nothing() -> None:
     async with Cluster(primaries=1, replicas_per_primary=2, config=CONFIG) as cluster:
-        show = Show(site_of(cluster))
-        visit, sizes = Visit(show, None, lambda: None), []  # type: ignore[arg-type]
+        state = PageState(watched_nodes_of(cluster))
+        tab, sizes = BrowserTab(state, None, lambda: None), []  # type: ignore[arg-type]
         for _ in range(3):
             for number in range(2 * ENTRIES_KEPT):
                 cluster.surroundings.timeline.note(cluster.nodes[0].address, f"has event {number}")
                 if number % 50 == 0:
                     await asyncio.sleep(0.2)
-                    show.look(is_watched=True)
-                    visit.draw()
-            sizes.append(size_of(visit, without=show.site))
-        assert len(show.story.entries) == ENTRIES_KEPT
+                    state.look(is_watched=True)
+                    tab.draw()
+            sizes.append(size_of(tab, without=state.watched))
+        assert len(state.story.entries) == ENTRIES_KEPT
         assert 50_000 < sizes[2] < 1.05 * sizes[0]

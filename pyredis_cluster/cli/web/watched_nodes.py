@@ -1,4 +1,4 @@
-"""What a page shows, and what it may do."""
+"""The nodes that a page shows, and what it may do with them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class RefusalError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Site:
+class WatchedNodes:
     """The nodes of a page.
 
     `members` returns those in this process. All others are polled: `seeds`, and those that any node knows.

@@ -9,10 +9,10 @@ from pyredis_cluster.cli.web.actions import Actions
 from pyredis_cluster.cli.web.client import Client
 from pyredis_cluster.cli.web.frame import Framer, Json
 from pyredis_cluster.cli.web.pace import Pace
-from pyredis_cluster.cli.web.site import Site
 from pyredis_cluster.cli.web.source import Source
 from pyredis_cluster.cli.web.taps import Flight, Taps
 from pyredis_cluster.cli.web.traffic import Traffic
+from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import Entry, Story
 from pyredis_cluster.diagnosis.survey import Survey
 from pyredis_cluster.diagnosis.wording import counted
@@ -26,34 +26,34 @@ _ONE_LOSS_S: Final = 5.0
 """Lost writes that are found within this many seconds share a sentence."""
 
 
-class Show:
-    """Follows the nodes of a site. Its memory is bounded, however long it runs."""
+class PageState:
+    """Follows the watched nodes. Its memory is bounded, however long it runs."""
 
-    def __init__(self, site: Site) -> None:
-        self.site = site
-        self._source = Source(site)
+    def __init__(self, watched: WatchedNodes) -> None:
+        self.watched = watched
+        self._source = Source(watched)
         self._taps = Taps()
         self._framer = Framer()
         self._flights: list[Flight] = []
         self._loss: tuple[Entry, int] | None = None
         self.survey = Survey([])
         self.story = Story()
-        self.actions = Actions(site, self._source.survey, self.client(_ACTION_LIMIT_S))
+        self.actions = Actions(watched, self._source.survey, self.client(_ACTION_LIMIT_S))
         self.traffic = Traffic(self.client(_WRITE_LIMIT_S), lambda: self.survey, self._tell_loss)
-        self.pace = Pace(site.clock) if site.clock is not None else None
-        if site.timeline is not None:
-            site.timeline.listeners.append(self._hear)
+        self.pace = Pace(watched.clock) if watched.clock is not None else None
+        if watched.timeline is not None:
+            watched.timeline.listeners.append(self._hear)
 
     def client(self, limit_s: float) -> Client:
         """A new client of the nodes, which waits `limit_s` seconds for each reply."""
-        return Client(self.site.credentials, limit_s, lambda address: self.survey.at(address) is not None)
+        return Client(self.watched.credentials, limit_s, lambda address: self.survey.at(address) is not None)
 
     def look(self, *, is_watched: bool) -> None:
         """Take a new survey. The messages between nodes are only collected while a page is open."""
-        members = self.site.members()
+        members = self.watched.members()
         self.survey = survey = self._source.survey()
         reporting = [f"{each.host}:{each.port}" for each in members]
-        reporting += map(str, self.site.seeds) if self.site.timeline is not None else ()
+        reporting += map(str, self.watched.seeds) if self.watched.timeline is not None else ()
         self.story.follow(survey, time.time(), reporting)
         self._taps.attach(members, on=is_watched)
         addresses = {node.node_id: node.address for node in survey.nodes}

@@ -16,8 +16,8 @@ from pyredis_cluster.cli.web.actions import allowed
 from pyredis_cluster.cli.web.console import located, run_line
 from pyredis_cluster.cli.web.frame import Json
 from pyredis_cluster.cli.web.pace import SPEEDS
-from pyredis_cluster.cli.web.show import Show
-from pyredis_cluster.cli.web.site import RefusalError
+from pyredis_cluster.cli.web.page_state import PageState
+from pyredis_cluster.cli.web.watched_nodes import RefusalError
 
 Request = Mapping[str, object]
 
@@ -25,14 +25,14 @@ _CONSOLE_LIMIT_S: Final = 5.0
 _MOST_REQUESTS: Final = 32
 
 
-class Visit:
+class BrowserTab:
     """A page that is connected. `hurry` asks for the next frame at once."""
 
-    def __init__(self, show: Show, connection: ServerConnection, hurry: Callable[[], None]) -> None:
-        self._show = show
+    def __init__(self, state: PageState, connection: ServerConnection, hurry: Callable[[], None]) -> None:
+        self._state = state
         self._connection = connection
         self._hurry = hurry
-        self._console = show.client(_CONSOLE_LIMIT_S)
+        self._console = state.client(_CONSOLE_LIMIT_S)
         self._selected = ""
         self._told: dict[int, str] = {}
         self._frame = ""
@@ -51,7 +51,7 @@ class Visit:
         """Make the next frame, unless the page has not taken the last one yet: nothing piles up for it."""
         if self._has_frame.is_set():
             return
-        entries = self._show.story.entries
+        entries = self._state.story.entries
         news = [
             {"number": each.number, "time": each.time_s, "text": each.text, "tone": each.tone}
             | {"commands": each.commands}
@@ -59,9 +59,9 @@ class Visit:
             if self._told.get(each.number) != each.text
         ]
         self._told = {each.number: each.text for each in entries}
-        site = self._show.site
-        more = {"story": news, "allowed": allowed(site), "note": site.note}
-        self._frame = json.dumps({"frame": self._show.frame(self._selected) | more})
+        watched = self._state.watched
+        more = {"story": news, "allowed": allowed(watched), "note": watched.note}
+        self._frame = json.dumps({"frame": self._state.frame(self._selected) | more})
         self._has_frame.set()
 
     async def attend(self) -> None:
@@ -94,8 +94,8 @@ class Visit:
                 raise RefusalError(
                     f"A request is a JSON object whose kind is one of {', '.join(self._handlers)}."
                 )
-            if kind in ("console", "traffic", "speed") and kind not in allowed(self._show.site):
-                raise RefusalError(f"This page has no {kind}. {self._show.site.note}".rstrip())
+            if kind in ("console", "traffic", "speed") and kind not in allowed(self._state.watched):
+                raise RefusalError(f"This page has no {kind}. {self._state.watched.note}".rstrip())
             answer["result"] = await self._handlers[kind](request)
         except RefusalError as error:
             answer["refusal"] = str(error)
@@ -111,33 +111,33 @@ class Visit:
         return located(str(request.get("key")).encode("utf-8", "replace"))
 
     async def _describe(self, request: Request) -> Json:
-        title, commands = await self._show.actions.describe(request)
+        title, commands = await self._state.actions.describe(request)
         return {"title": title, "commands": commands}
 
     async def _act(self, request: Request) -> None:
-        show = self._show
-        if request.get("action") == "add" and show.pace is not None and not show.pace.speed:
+        state = self._state
+        if request.get("action") == "add" and state.pace is not None and not state.pace.speed:
             raise RefusalError("Nodes meet only while their clock runs.")
 
         def announce(title: str, commands: list[str]) -> None:
-            show.story.add(time.time(), title, commands=commands)
+            state.story.add(time.time(), title, commands=commands)
             if request["action"] == "reset":
-                show.begin_again()
+                state.begin_again()
 
         # An action goes on if its page is closed: half of it would leave the nodes in an odd state.
-        await asyncio.shield(show.actions.run(request, announce))
+        await asyncio.shield(state.actions.run(request, announce))
 
     async def _run_line(self, request: Request) -> object:
         address = str(request.get("node"))
-        if self._show.survey.at(address) is None:
+        if self._state.survey.at(address) is None:
             raise RefusalError(f"There is no node at {address}.")
         return await run_line(self._console, address, str(request.get("line")))
 
     async def _switch_traffic(self, request: Request) -> None:
-        self._show.traffic.switch(on=request.get("on") is True)
+        self._state.traffic.switch(on=request.get("on") is True)
 
     async def _set_speed(self, request: Request) -> None:
-        speed, pace = request.get("speed"), self._show.pace
+        speed, pace = request.get("speed"), self._state.pace
         if not isinstance(speed, int | float) or speed not in SPEEDS or pace is None:
             raise RefusalError(f"The speed of the clock is one of {', '.join(map(str, SPEEDS))}.")
         pace.set(speed)
