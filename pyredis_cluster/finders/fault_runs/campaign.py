@@ -1,4 +1,4 @@
-"""Decides which runs a test gets, and reports their outcomes. The caller makes the runs."""
+"""Plans the runs of one test, and writes the report. The caller executes the runs."""
 
 from __future__ import annotations
 
@@ -31,9 +31,10 @@ _UNREPEATABLE: Final = (
 
 @dataclass(slots=True)
 class Choice:
-    """The points to try: at most `budget` of these `kinds`, chosen by `seed`. Raises ValueError.
+    """The user's options: try at most `budget` points with faults of these `kinds`, sampled with `seed`.
 
-    A run with a fault is ended after `timeout_s`, by default 30 s plus five times the undisturbed run.
+    A run with a fault is aborted after `timeout_s`. The default is 30 s plus five times the duration of the
+    run without a fault. Raises ValueError for a bad option.
     """
 
     kinds: Sequence[str] = KINDS
@@ -52,7 +53,11 @@ class Choice:
 
 
 class Campaign:
-    """All runs of one test. Create it after the undisturbed run, and `add` each of `next_runs`."""
+    """The plan and the results of all runs of one test.
+
+    Create it from the first run, which has no fault and took `duration_s`. Then run the test for each point
+    of `next_runs`, pass each result to `add`, and call `report`.
+    """
 
     def __init__(self, choice: Choice, undisturbed: Run, duration_s: float) -> None:
         self._choice = choice
@@ -70,13 +75,17 @@ class Campaign:
         self._repetition: Failure | None = None
 
     def next_runs(self) -> Iterator[Point | None]:
-        """The point of each further run. None is a run without a fault, to see whether the faults matter."""
+        """Yield the point for each remaining run.
+
+        If a run has failed, the last item is None: a control run without a fault. If that fails, too, the
+        test cannot be repeated, and the other failures prove nothing.
+        """
         yield from self.plan
         if self.failed_count:
             yield None
 
     def add(self, run: Run) -> None:
-        """Note the outcome of a run."""
+        """Record the result of a run. Equal failures are grouped for the report."""
         if run.point is None:
             self._repetition = run.failure
             return
@@ -97,7 +106,7 @@ class Campaign:
 
     @property
     def tried_count(self) -> int:
-        """The number of points at which the fault has happened."""
+        """The number of runs in which the planned fault was really injected."""
         return len(self.plan) - self._obstacles.total()
 
     def summary(self) -> str:
@@ -113,7 +122,10 @@ class Campaign:
         return "; ".join(parts)
 
     def report(self, replay: Callable[[Point], str]) -> str:
-        """The failures, equal ones once, and the summary. `replay` tells the user how to repeat a run."""
+        """Describe each distinct failure, then add the summary.
+
+        `replay` returns the instruction with which the user repeats the run of a point.
+        """
         if self._repetition is not None:
             return "\n".join([_UNREPEATABLE, *_described(self._repetition)])
         if not self.point_count:
@@ -123,7 +135,7 @@ class Campaign:
 
 
 def _repeats_in(requests: Sequence[Sent]) -> dict[Moment, int]:
-    """For each request, the number of equal ones that come after it."""
+    """Count, for each request, the identical requests after it. A higher count in a run reveals a retry."""
     left = Counter(sent.digest for sent in requests)
     repeats = {}
     for sent in requests:
@@ -142,6 +154,7 @@ def condition_of(run: Run) -> str:
 
 
 def _lines(equal: list[tuple[str, Run]], replay: Callable[[Point], str]) -> Iterator[str]:
+    """The report's lines for a group of equal failures: the first in full, the others in one line each."""
     (condition, run), *others = equal
     assert run.failure is not None
     assert run.point is not None

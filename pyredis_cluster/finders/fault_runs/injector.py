@@ -1,4 +1,4 @@
-"""Counts the requests of one run of a test, and injects its fault."""
+"""Records the application's requests during one run of a test, and injects the fault of that run."""
 
 from __future__ import annotations
 
@@ -38,18 +38,18 @@ _HOUSEKEEPING: Final = frozenset({"connection", "cluster", "sentinel", "server"}
 """The groups of the commands with which clients greet a server and ask for the topology."""
 _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 _OBSTACLES: Final = (TimeoutError, MissingError, RuntimeError, StartError, CommandError, hiredis.ReplyError)
-"""The errors of servers on which the test itself has caused faults, or which it has ended."""
+"""Errors that mean that a fault cannot be injected, because the test has broken or stopped the servers."""
 
 
 def is_counted(entry: Entry) -> bool:
-    """Whether requests with this command are the application's work, and so get faults."""
+    """Whether requests with this command get faults. Handshakes, topology queries and resharding do not."""
     command = entry.command
     is_work = command.group not in _HOUSEKEEPING or bool(command.flags & (WRITE | READONLY))
     return is_work and command.name not in _OF_RESHARDING
 
 
 class _Arrival(NamedTuple):
-    """A counted request that has not run yet, and the node that has got it."""
+    """A request of the application that a node has received, but not executed yet."""
 
     shard: Shard
     session: Session
@@ -58,7 +58,7 @@ class _Arrival(NamedTuple):
     proceed: Proceed
 
     def run(self) -> bool:
-        """Run the request. Returns whether it has changed data, or may do so when its wait is over."""
+        """Execute the request. Returns whether it has changed data, or is a write that is blocked."""
         session, keyspace = self.session, self.session.server.keyspace
         dirty = keyspace.dirty
         self.proceed(session, self.argv)
@@ -74,12 +74,15 @@ class _Arrival(NamedTuple):
 
     @property
     def follows_ask(self) -> bool:
-        """Whether the client may be in the middle of what a half-way slot has asked of it."""
+        """Whether the client has sent ASKING or MULTI, so that a slot migration must not end just now."""
         return self.session.is_asking or self.session.transaction is not None
 
 
 class Injector:
-    """An `Interceptor` for one run, with the fault at `point` unless that is None. It fills in `run`."""
+    """Sees each request before a server executes it (an `Interceptor`), and injects the fault at `point`.
+
+    With `point` None, it only records the requests. Use one injector for each run. The results are in `run`.
+    """
 
     def __init__(
         self,
@@ -87,17 +90,21 @@ class Injector:
         deployments: Callable[[], Iterable[Deployment[Any]]],
         stopped: Callable[[asyncio.Event], object] = lambda resumed: None,
     ) -> None:
-        """While a fault takes its course, `stopped` can make others wait for the event that it gets."""
+        """`deployments` returns the deployments that the test uses at the moment.
+
+        Some faults, such as a failover, take time, and all requests are held meanwhile. `stopped` is called
+        when that begins, with an event that is set when it ends.
+        """
         self.run = Run(point)
         self.loop: asyncio.AbstractEventLoop | None = None
-        """The event loop in which the fault takes its course; None before it begins."""
+        """The event loop of the task that causes the fault; None while there is no such task."""
         self._deployments = deployments
         self._occurrences: Counter[str] = Counter()
         self._traffic = Traffic(stopped)
         self._shard: Shard | None = None
         self._task: asyncio.Task[None] | None = None
         self._prepared: Request | None = None
-        """A request that is counted already, and has waited for its fault."""
+        """The request that was held for the fault. When it is intercepted again, it is not counted twice."""
         self._migration: MigrationSteps[LocalNode] | None = None
         self._is_over = False
 
@@ -105,7 +112,7 @@ class Injector:
         """Do nothing: no fault can come between the commands of a script."""
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        """Count a request, and run it with the fault if this is its point."""
+        """Record a request of the application, and execute it, with the fault if the point names it."""
         if argv is self._prepared:
             self._prepared = None
         elif is_application(session):
@@ -126,6 +133,7 @@ class Injector:
         )
 
     def _at_request(self, arrival: _Arrival) -> None:
+        """Execute a request, after any step of the fault that is due at it."""
         sent, point = self._count(arrival), self.run.point
         if point is None:
             sent.has_written = arrival.run()
@@ -143,6 +151,7 @@ class Injector:
             arrival.run()
 
     def _count(self, arrival: _Arrival) -> Sent:
+        """Number a request, and add it to `run.requests`."""
         shard, session, entry, argv, _ = arrival
         command = entry.command.name.lower().replace("|", "-")
         self._occurrences[command] += 1
@@ -162,6 +171,7 @@ class Injector:
         return sent
 
     def _inject(self, fault: Fault, arrival: _Arrival, sent: Sent) -> None:
+        """Cause the fault at the request that the point names."""
         shard, session = arrival.shard, arrival.session
         if fault is Fault.STALE_READ:
             if self._shard is not None and self._shard.is_behind(shard.node):
@@ -184,7 +194,7 @@ class Injector:
         arrival.shard.note("request_hit", number=sent.number, fault=fault.name.lower(), request=sent.text)
 
     def _before(self, arrival: _Arrival, shard: Shard, work: Coroutine[Any, Any, None]) -> None:
-        """Let this request and all others wait until `work` on `shard` is done."""
+        """Hold this request and all others until the coroutine `work` has finished changing `shard`."""
         self._shard, self._prepared = shard, arrival.argv
         self._traffic.stop()
         self._traffic.holds(arrival.session, arrival.argv)
@@ -205,6 +215,7 @@ class Injector:
         shard.hold_replication()
 
     async def _change(self, fault: Fault, shard: Shard, sent: Sent, session: Session) -> None:
+        """Cause a fault that changes the topology: a kill, a failover or a slot migration."""
         await shard.catch_up()
         if fault is Fault.LOST_WRITE:
             shard.hold_replication()
@@ -229,7 +240,7 @@ class Injector:
             session.close(after_flush=False)
 
     async def _run_alone(self, session: Session) -> None:
-        """Run the waiting request of a client until it has its reply, but none of its later ones."""
+        """Execute a client's held request, and wait until it completes. Its later requests stay held."""
         self._traffic.release(session)
         if session.blocked is not None:
             # The command may wait for another client.
@@ -241,7 +252,10 @@ class Injector:
             self._traffic.stop()
 
     async def end(self) -> None:
-        """Let the fault finish its course, and undo what would last. Await this in `loop`."""
+        """Wait for a fault in progress, then resume replication and finish an open migration.
+
+        Await this in `loop`, after the test has ended.
+        """
         self._is_over = True
         if self._task is not None:
             await self._task
@@ -252,7 +266,7 @@ class Injector:
                     await self._shard.finish_migration(self._migration)
 
     def result(self) -> Run:
-        """The run with its story. Call this when it is over."""
+        """Return `run`, with the servers' events as its story. Call this after the test has ended."""
         self._is_over = True
         if self._shard is not None:
             self.run.story = short_story(list(self._shard.deployment.place.timeline.events))

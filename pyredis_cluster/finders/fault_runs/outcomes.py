@@ -1,4 +1,4 @@
-"""How a run of a test has ended."""
+"""The result of one run of a test, and the classification of its failure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pyredis_cluster.finders.callers import CLIENT_LIBRARIES, line_of
 from pyredis_cluster.finders.fault_runs.points import Point, Sent
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
-"""Whether an error of the client may end a run, or the classes of exceptions that may."""
+"""The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
 
 _MOST_LINES: Final = 12
 _VARYING: Final = re.compile(r"0x[0-9a-f]+|[0-9a-f-]{8,}|(?<=:)\d{4,5}\b|\d+\.\d+m?s\b")
@@ -30,7 +30,7 @@ class Verdict(Enum):
 
 
 class TookTooLong(BaseException):
-    """Ends a run that has exceeded its time. It is no `Exception`, so that no loop of retries catches it."""
+    """Aborts a run that exceeds its time limit. A retry loop with `except Exception` does not catch it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ class Failure:
 
     @property
     def likeness(self) -> object:
-        """A value that is equal for equal failures. For an error of the client, only its class counts."""
+        """The key by which the report groups failures. Client errors are grouped by exception class."""
         if self.verdict is Verdict.CLIENT_ERROR:
             return self.text.partition(":")[0]
         return self.line, _VARYING.sub("", self.text)
@@ -51,11 +51,11 @@ class Failure:
 
 @dataclass(slots=True)
 class Run:
-    """One run of a test, with the fault at `point`, or undisturbed if that is None.
+    """The record of one run of a test, with the fault at `point`, or without a fault if that is None.
 
     `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the
-    fault did not happen, `hit` is None, and `obstacle` may say why. `is_allowed` tells that the user accepts
-    the failure.
+    fault was not injected, `hit` is None, and `obstacle` may give the reason. `story` has the servers' events
+    as lines. `failure` is None if the test passed; `is_allowed` is true if the user accepts that failure.
     """
 
     point: Point | None
@@ -68,7 +68,7 @@ class Run:
     is_allowed: bool = False
 
     def fail_with(self, error: BaseException, allowed: AllowedErrors) -> None:
-        """Note the exception that has ended the run."""
+        """Record the exception that ended the run, and whether `allowed` accepts it."""
         verdict = _verdict_of(error)
         lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
         frames = list(traceback.walk_tb(error.__traceback__))
@@ -89,7 +89,7 @@ def _verdict_of(error: BaseException) -> Verdict:
 
 
 def _with_causes(error: BaseException) -> Iterator[BaseException]:
-    """The error, those from which it was raised, and the members of groups."""
+    """Yield the exception, its chain of causes, and the members of exception groups."""
     waiting, seen = [error], set()
     while waiting:
         each = waiting.pop()

@@ -1,4 +1,4 @@
-"""The points at which a test can get a fault, and the choice of those that are tried."""
+"""Lists the points of a test, and samples them. A point is one fault at one request."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyredis_cluster.deployment.events.request_texts import shape_of
 
 
 class Fault(Enum):
-    """What happens at a request. The value says it in words."""
+    """The faults that can be injected. The value is the text for reports, with `{}` for the request."""
 
     LOST_REQUEST = "{} is lost before it runs"
     LOST_REPLY = "the reply to {} is lost"
@@ -27,7 +27,7 @@ class Fault(Enum):
 
     @property
     def kind(self) -> str:
-        """The name by which users choose it. Both forms of resharding are one kind."""
+        """The name of the fault in options. Both resharding faults have the name `reshard`."""
         return "reshard" if self.name.startswith("RESHARD") else self.name.lower()
 
 
@@ -37,9 +37,9 @@ _POINT: Final = re.compile(r"(\w+):([\w.-]+):([1-9]\d*)(?::([\w.-]+):([1-9]\d*))
 
 
 class Moment(NamedTuple):
-    """The `occurrence`-th request with this command, from 1.
+    """Identifies a request across runs: `incr:2` is the second INCR.
 
-    Unlike the number of a request, this stays the same if a run has more or fewer requests of other commands.
+    The position among all requests would not do, because a fault adds requests of other commands.
     """
 
     command: str
@@ -51,7 +51,12 @@ class Moment(NamedTuple):
 
 @dataclass(slots=True)
 class Sent:
-    """A counted request of a run. `faults` can happen at it, and `digest` is equal for equal requests."""
+    """A request that the application has sent.
+
+    `number` is its position in the run, from 1, and `text` its form in reports. `digest` is a hash of its
+    words. `faults` are the faults that are possible at it. `has_written` is only set in a run without a
+    fault.
+    """
 
     number: int
     moment: Moment
@@ -74,7 +79,7 @@ class Point(NamedTuple):
 
 
 def parse_point(text: str) -> Point:
-    """The point that `str` has made this text of, such as `lost_reply:incr:2`. Raises ValueError."""
+    """Parse a point as reports print it, such as `lost_reply:incr:2`. Raises ValueError."""
     found = _POINT.fullmatch(text.lower())
     fault = Fault.__members__.get(found[1].upper()) if found else None
     if found is None or fault is None or bool(found[4]) != (fault is Fault.STALE_READ):
@@ -85,7 +90,7 @@ def parse_point(text: str) -> Point:
 
 
 def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
-    """These kinds, or all if there are none. Raises ValueError for an unknown one."""
+    """Validate the names of faults. No names means all of them. Raises ValueError for an unknown name."""
     kinds = tuple(kinds)
     for kind in kinds:
         if kind not in KINDS:
@@ -94,7 +99,10 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
 
 
 def points_of(requests: Iterable[Sent], kinds: Collection[str]) -> Iterator[tuple[Point, Sent]]:
-    """Each point of these kinds in an undisturbed run, with its request."""
+    """Yield each possible point with its request, given the requests of a run without a fault.
+
+    A lost write needs a request that wrote. A stale read needs an earlier write to one of its keys.
+    """
     writes: dict[bytes, Sent] = {}
     for sent in requests:
         for fault in sent.faults:
@@ -109,10 +117,10 @@ def points_of(requests: Iterable[Sent], kinds: Collection[str]) -> Iterator[tupl
 
 
 def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list[Point]:
-    """At most `budget` of the points, in their order.
+    """Choose at most `budget` points, and keep their order. The same seed gives the same sample.
 
-    Each fault is tried with each command and shape of key before any of these combinations is tried twice.
-    So the requests of a long loop do not displace the others.
+    Each combination of fault, command and key pattern (`cart:*`) is chosen once before any is chosen twice.
+    So the requests of a long loop do not crowd out the others.
     """
     places = list(range(len(points)))
     random.Random(seed).shuffle(places)

@@ -1,4 +1,4 @@
-"""A node with the others of its deployment, and the failures and changes that can be done to it."""
+"""Causes the faults that involve several nodes: kills, failovers, replication lag and slot migrations."""
 
 from __future__ import annotations
 
@@ -27,14 +27,15 @@ _STEP_S: Final = 0.1
 _MOST_STEPS: Final = 3000
 _CAUGHT_UP_S: Final = 2.0
 _LEAST_VOTERS: Final = 3
-"""With fewer primaries, those that are left after a death are no majority."""
+"""With fewer primaries, the survivors of a kill are no majority, and cannot elect a replica."""
 
 
 class Shard:
-    """The node that a request goes to, with its replicas.
+    """The node that has received a request, and its replicas.
 
-    The methods that wait move the servers' clock. They raise TimeoutError if the nodes do not get ready, and
-    MissingError if they end meanwhile or are not ready to begin with.
+    The coroutines advance the servers' clock, so a failover takes little real time. They raise TimeoutError
+    if the nodes do not become ready, and MissingError if the nodes are stopped meanwhile or were not ready
+    before.
     """
 
     def __init__(self, deployment: Deployment[Any], node: LocalNode) -> None:
@@ -56,7 +57,7 @@ class Shard:
         return [each for each in self._running() if each.server.sentinel is not None]
 
     def possible_faults(self, keys: Sequence[bytes]) -> Iterator[Fault]:
-        """The faults that a real deployment of this form can have at a request for `keys` to the node."""
+        """Yield the faults that this topology allows at a request for `keys`. A failover needs a replica."""
         yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
         if any(follows(self.node, each) for each in self._running()):
             yield Fault.STALE_READ
@@ -81,26 +82,26 @@ class Shard:
         self.deployment.place.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
 
     async def catch_up(self) -> None:
-        """Wait until the replicas have all earlier writes, so that a run has no other fault than its own."""
+        """Wait until the replicas have all earlier writes, so that only the injected fault can lose one."""
         if not is_ready(_states(self._running())):
             raise MissingError("they had another fault")
         nodes = [self.node, *self._replicas]
         await until(lambda: are_caught_up(_states(nodes)), _CAUGHT_UP_S, "the replicas have caught up")
 
     def hold_replication(self) -> None:
-        """Let no further write reach the replicas, until `release_replication` or `replace_primary`."""
+        """Pause replication to the replicas, until `release_replication` or `replace_primary`."""
         for replica in self._replicas:
             faults = NodeFaults(replica.server)
             self._holds.append((faults, faults.hold_replication()))
 
     def release_replication(self) -> None:
-        """Let the replicas have the writes that were held back."""
+        """Resume replication. The replicas then receive the writes that were held back."""
         while self._holds:
             faults, number = self._holds.pop()
             faults.heal(number)
 
     def is_behind(self, node: LocalNode) -> bool:
-        """Whether writes are held back from `node`."""
+        """Whether `node` is a replica whose replication is paused."""
         return bool(self._holds) and node in self._replicas
 
     async def replace_primary(self) -> None:
@@ -127,7 +128,7 @@ class Shard:
             self.node.run("CLIENT", "KILL", "TYPE", kind)
 
     async def _skip_node_timeout(self, node_id: str) -> None:
-        """Let the time pass that the others wait for a dead node, without their work in that time."""
+        """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
         await self._clock.advance(_STEP_S)  # The links to the node break.
         views = [driver_of(each).core.state for each in self._running()]
         silent = [view.nodes[node_id] for view in views]
@@ -167,6 +168,7 @@ class Shard:
         await self._until(lambda: is_ready(_states(self._running())))
 
     def _has_failed_over(self) -> bool:
+        """Whether the cluster is ready again, or all sentinels name a promoted replica as the primary."""
         if self._is_cluster:
             return is_ready(_states(self._running()))
         ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
@@ -192,6 +194,7 @@ class Shard:
         )
 
     async def _until(self, holds: Callable[[], bool]) -> None:
+        """Advance the servers' clock in small steps until `holds` returns true."""
         for _ in range(_MOST_STEPS):
             if self.deployment.has_ended or self.node not in self.deployment.nodes:
                 raise MissingError("the servers have ended")

@@ -1,4 +1,4 @@
-"""Shortens the events of a run to what a reader needs to follow its fault."""
+"""Shortens the servers' events during a run to a few lines for the report."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _SMALL_STEPS: Final = ("+failover-state", "+slave", "-slave", "+config-update", 
 
 
 def short_story(events: Iterable[Event]) -> list[str]:
-    """The lines of the story. An event that several nodes report has one line."""
+    """One line for each distinct event, without details. The middle of a long story is left out."""
     equal: dict[str, list[Event]] = {}
     for event in events:
         if event.kind not in _DETAILS and not str(event.fields.get("channel")).startswith(_SMALL_STEPS):

@@ -1,4 +1,4 @@
-"""Lets the requests of clients wait while a fault takes its course, so that each run is the same."""
+"""Holds the requests of all clients while a fault is injected, so that runs are repeatable."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
 
 _OF_SERVERS: Final = frozenset({b"ping", b"auth", b"client", b"replconf", b"psync", b"sync"})
-"""The requests with which replicas and sentinels connect. They never wait."""
+"""The commands with which replicas and sentinels connect. They are never held."""
 
 
 class Traffic:
@@ -22,15 +22,15 @@ class Traffic:
         self._resumed: asyncio.Event | None = None
         self._held: list[Session] = []
         self.suspended: Session | None = None
-        """A client whose requests wait even while the others run."""
+        """A client whose requests are held even after `resume`."""
 
     def stop(self) -> None:
-        """Let requests wait until `resume`."""
+        """Hold all further requests until `resume`."""
         self._resumed = self._resumed or asyncio.Event()
         self._stopped(self._resumed)
 
     def holds(self, session: Session, argv: Request) -> bool:
-        """Let a request wait if it must. Returns whether it does."""
+        """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
         if (self._resumed is None and session is not self.suspended) or argv[0].lower() in _OF_SERVERS:
             return False
         session.hold(argv)
@@ -38,7 +38,7 @@ class Traffic:
         return True
 
     def release(self, session: Session) -> None:
-        """Offer the waiting requests of one client to the interceptor again."""
+        """Dispatch the held requests of one client again. They pass the interceptor, which may hold them."""
         self._held.remove(session)
         if not session.is_closing:
             session.release()
@@ -46,7 +46,7 @@ class Traffic:
             session.server.flush_outboxes()
 
     def resume(self) -> None:
-        """End the effect of `stop`, and run the waiting requests."""
+        """Stop holding requests, and dispatch the held ones."""
         resumed, self._resumed = self._resumed, None
         if resumed is not None:
             resumed.set()
