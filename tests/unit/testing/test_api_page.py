@@ -39,6 +39,7 @@ def listed() -> dict[str, dict[str, bool]]:
             tables[section.split("`")[1]] = {name: bool(prefix) for prefix, name in rows}
     for title in ("Server", "ClusterNode"):
         tables[title] |= tables["Node"]
+    del tables["Event"], tables["SimulatedWorld"]  # Their tables are not those of a handle.
     return tables
 
 
