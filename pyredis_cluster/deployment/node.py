@@ -81,6 +81,9 @@ class LocalNode(ABC):
     def _delete_files(self, *, only_snapshot: bool) -> None:
         """Delete the RDB file of the running server, or all files of the one that has ended."""
 
+    def _require_own_files(self) -> None:  # noqa: B027
+        """Raise RuntimeError if the files are not ours to delete."""
+
     def _started(self) -> None:  # noqa: B027
         """Called when the server accepts clients."""
 
@@ -239,6 +242,7 @@ class LocalNode(ABC):
     @final
     def forget(self) -> None:
         """Kill the server and delete its files, so that its next start is like the first one."""
+        self._require_own_files()
         self.kill()
         self._delete_files(only_snapshot=False)
         self._is_expected = True

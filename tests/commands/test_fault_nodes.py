@@ -75,6 +75,15 @@ async def test_partitions() -> None:
         ("NODE {port} START", "the node on port {port} is running"),
         ("PARTITION ONEWAY", "syntax error"),
         ("PARTITION {port} 1", "there is no node on port 1"),
+        ("NODE 1 REPLACE", "there is no node on port 1"),
+        ("NODE {port} REMOVE", "the only server cannot be removed"),
+        ("ADD", "a single server gets no other nodes"),
+        ("ADD PRIMARY", "syntax error"),
+        ("FAILOVER", "a single server has no replica"),
+        ("PARTITION {port} FROM", "syntax error"),
+        ("RESTORE nothing", "there is no snapshot of that name"),
+        ("MIGRATE KEY k PART 2", "PART takes a number from 0 to 1"),
+        ("DROP ALL", "syntax error"),
         ("CLOCK ADVANCE -1", "time is moved on by milliseconds"),
         ("CLOCK ADVANCE soon", "time is moved on by milliseconds"),
         ("CLOCK STOP 1", "syntax error"),
@@ -85,6 +94,12 @@ async def test_bad_arguments(words: str, error: str) -> None:
         reply = await client.call("FAULT", *words.format(port=server.port).split())
         assert error.format(port=server.port).encode() in reply
         assert await client.call("FAULT", "LIST") == b"*0\r\n"
+
+
+async def test_connections_are_dropped() -> None:
+    async with Cluster(primaries=1, config=ENABLED) as cluster, peer(cluster.nodes[0].port) as client:
+        assert await client.call("FAULT", "DROP", "SENTINEL") == b":0\r\n"
+        assert await client.call("FAULT", "DROP", "BUS") in (b":1\r\n", b":2\r\n")
 
 
 async def test_time_is_moved() -> None:

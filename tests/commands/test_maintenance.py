@@ -134,7 +134,6 @@ async def test_refusals():
         "FAULT NOTIFY MOVING 1 here": "an address is",
         "FAULT NOTIFY SMIGRATING 9-5": "out of range slot",
         "FAULT NOTIFY SMIGRATED a:1 b:2": "a notification is",
-        "FAULT NODE 1 REPLACE": "no node on port 1",
         "FAULT NODE 1 REPLACE GRACE 0": "GRACE takes",
         "FAULT NODE 1 REPLACE PAUSE": "syntax error",
     }

@@ -234,9 +234,11 @@ class Node(LocalNode):
             path = self.server.config.path("dbfilename")
             if self._disk is not None and self._disk.exists(path):
                 self._disk.remove(path)
-        elif isinstance(self._disk, SimulatedDisk):
-            self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
         else:
+            self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
+
+    def _require_own_files(self) -> None:
+        if not isinstance(self._disk, SimulatedDisk):
             raise RealFilesError(f"the files of the server on {self.address} are real ones")
 
     def _before_kill(self) -> None:

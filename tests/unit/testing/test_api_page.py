@@ -18,6 +18,17 @@ INTERNAL = {"behind"}
 INTERNAL_IN_THE_LOOP = {
     *("clear", "client_options", "cluster", "core", "directives", "forget", "open", "password", "prepare"),
     *(
+        "begin",
+        "call",
+        "deployment",
+        "end_faults",
+        "has_ended",
+        "hurry",
+        "look",
+        "report_to",
+        "wait_until_ended",
+    ),
+    *(
         "leap",
         "move_key",
         "sentinel_client_options",
