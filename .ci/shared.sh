@@ -1,5 +1,7 @@
 # Sourced by the scripts of CI.
 
+supported_pythons=(3.11 3.12 3.13 3.14 3.14t 3.15)
+
 # within SECONDS COMMAND...: runs the command. If it takes longer, it is ended, and has failed.
 within() {
     local code=0
@@ -20,7 +22,14 @@ apt_install() {
         return 1
     fi
     apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq -o DPkg::Lock::Timeout=300 \
-        --no-install-recommends "${missing[@]}" >/dev/null
+        -o Dpkg::Use-Pty=0 --no-install-recommends "${missing[@]}" >/dev/null
+}
+
+# conda_python DIRECTORY VERSION [OPTION...]: installs a Python from conda-forge there. 3.14t is the one without the GIL.
+conda_python() {
+    local package=python=$2
+    [[ $2 != *t ]] || package=python-freethreading=${2%t}
+    within 300 micromamba create -q -y -p "$1" "${@:3}" --override-channels -c conda-forge "$package" >/dev/null
 }
 
 # Usage: pytest ... || repeat_failed [OPTION...]

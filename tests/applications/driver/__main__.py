@@ -20,12 +20,18 @@ def main() -> int:
         "--only", nargs="+", choices=[each.directory for each in PROJECTS], help="these directories"
     )
     parser.add_argument("--keep", metavar="DIRECTORY", type=Path, help="build there, and build nothing twice")
+    parser.add_argument("--build-only", action="store_true", help="run nothing; for use with --keep")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="applications-") as directory:
         work = options.keep or Path(directory)
         shutil.copytree(Path(__file__).parent.parent, work, dirs_exist_ok=True)
         run = Run(work, real_server=options.real)
-        run.all([each for each in PROJECTS if not options.only or each.directory in options.only])
+        selected = [each for each in PROJECTS if not options.only or each.directory in options.only]
+        if options.build_only:
+            for each in selected:
+                run.build(each)
+        else:
+            run.all(selected)
     print(f"{run.passed} passed, {run.failed} failed")
     return min(run.failed, 1)
 

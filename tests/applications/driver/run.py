@@ -14,12 +14,11 @@ from functools import partial
 from pathlib import Path
 
 from tests.applications.driver.applications import Application, Project
-from tests.clients.driver.parts import BUILT, Parts
+from tests.clients.driver.parts import BUILT, Parts, build_once
 from tests.clients.driver.processes import place, run_command
 from tests.clients.driver.stage import HOST, OURS, real_cluster, standalone, up
 
 _AT_ONCE = 4
-_BUILD_LIMIT_S = 300.0
 _APPLICATION_LIMIT_S = 100.0
 _PRIMARIES = 3
 
@@ -42,13 +41,19 @@ class Run(Parts):
                 future.result()
         self._repeat_failed()
 
-    def _project(self, project: Project) -> None:
+    def build(self, project: Project) -> bool:
+        """Build a project, and return whether that succeeded."""
         names = ", ".join(application.name for application in project.applications)
-        if not self._has_tools(names, project.tools):
+        home = self._work / project.directory
+        commands = (self._words(command, home) for command in project.build)
+        return self._has_tools(names, project.tools) and self._part(
+            f"{BUILT}{names}", partial(build_once, commands, home)
+        )
+
+    def _project(self, project: Project) -> None:
+        if not self.build(project):
             return
         home = self._work / project.directory
-        if not self._part(f"{BUILT}{names}", partial(self._build, project, home)):
-            return
         for application in project.applications:
             self._part(application.name, partial(self._on_server, application, home))
             if application.cluster_errors is not None and self._real_server is None:
@@ -58,15 +63,6 @@ class Run(Parts):
             # The real Search that is available cannot search a whole cluster.
             if application.in_cluster and not (application.needs_modules and self._real_server):
                 self._part(f"{application.name} in a cluster", partial(self._in_cluster, application, home))
-
-    def _build(self, project: Project, home: Path) -> str:
-        done = home / ".built"
-        if done.exists():
-            return "before"
-        for command in project.build:
-            run_command(self._words(command, home), home, _BUILD_LIMIT_S)
-        done.touch()
-        return "anew"
 
     def _on_server(self, application: Application, home: Path) -> str:
         program = OURS if self._real_server is None else (self._real_server,)

@@ -21,14 +21,22 @@ def main() -> int:
     parser.add_argument(
         "--only", nargs="+", choices=[each.name for each in LANGUAGES], help="these languages"
     )
+    parser.add_argument("--keep", metavar="DIRECTORY", type=Path, help="build there, and build nothing twice")
+    parser.add_argument("--build-only", action="store_true", help="run nothing; for use with --keep")
     options = parser.parse_args()
     sources = Path(__file__).parent.parent
     with tempfile.TemporaryDirectory(prefix="clients-") as directory:
         # Build in a copy, so that no files are left in the checkout.
-        work = Path(directory) / "clients"
-        shutil.copytree(sources, work, ignore=shutil.ignore_patterns("node_modules", "target", "__pycache__"))
+        work = (options.keep or Path(directory)).absolute() / "clients"
+        built = shutil.ignore_patterns("node_modules", "target", "__pycache__")
+        shutil.copytree(sources, work, ignore=built, dirs_exist_ok=True)
         run = Run(work, real_server=options.real)
-        run.all([each for each in LANGUAGES if not options.only or each.name in options.only])
+        selected = [each for each in LANGUAGES if not options.only or each.name in options.only]
+        if options.build_only:
+            for each in selected:
+                run.build(each)
+        else:
+            run.all(selected)
     print(f"{run.passed} passed, {run.failed} failed")
     return min(run.failed, 1)
 

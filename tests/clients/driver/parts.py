@@ -9,13 +9,16 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Iterable
+from pathlib import Path
 
+from tests.clients.driver.processes import run_command
 from tests.clients.driver.program import HangError, ProgramError
 from tests.support.repeated import list_repeated
 
 BUILT = "built for "
 """How the names of builds begin. A build is never repeated, since nothing that needs it has run."""
 
+_BUILD_LIMIT_S = 400.0
 _MOST_REPEATED = 3
 _TIMEOUT = re.compile("timed? ?out|deadline exceeded|temporarily unavailable", re.IGNORECASE)
 
@@ -29,6 +32,18 @@ def _met_its_own_timeout(error: Exception) -> bool:
         return bool(_TIMEOUT.search(error.output or ""))
     is_answer = isinstance(error, ProgramError) and not isinstance(error, HangError)
     return is_answer and bool(_TIMEOUT.search(str(error)))
+
+
+def build_once(commands: Iterable[list[str]], home: Path) -> str:
+    """Run the commands in `home`, unless they have succeeded there before. Raises like `run_command`."""
+    done = home / ".built"
+    if done.exists():
+        return "before"
+    for command in commands:
+        # Build with low priority, so that clients that are tested at the same time do not time out.
+        run_command(command, home, _BUILD_LIMIT_S, nice=True)
+    done.touch()
+    return "anew"
 
 
 class Parts:

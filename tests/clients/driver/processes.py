@@ -16,19 +16,23 @@ from pyredis_cluster.deployment.ports import PORTS, PortReservation
 _ATTEMPTS = 200
 
 
-def run_command(command: list[str], directory: Path, limit_s: float) -> str:
+def run_command(command: list[str], directory: Path, limit_s: float, *, nice: bool = False) -> str:
     """Run a command and return its output.
+
+    If it is `nice`, it has a low priority, and stays in this session, since Linux can give each session the
+    same share of the processors whatever its priority.
 
     Raises CalledProcessError, or TimeoutExpired after all processes of the command were killed.
     """
     with subprocess.Popen(
-        command,
+        ["nice", "-n", "5", *command] if nice else command,
         cwd=directory,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
-        start_new_session=True,
+        start_new_session=not nice,
+        process_group=0 if nice else None,
     ) as process:
         try:
             output, _ = process.communicate(timeout=limit_s)

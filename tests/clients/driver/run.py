@@ -16,7 +16,7 @@ from pathlib import Path
 from pyredis_cluster.server.tls.certificates import certificates_in
 from tests.clients.driver import caching, faults, following, maintenance
 from tests.clients.driver.libraries import Language, Library
-from tests.clients.driver.parts import BUILT, Parts
+from tests.clients.driver.parts import BUILT, Parts, build_once
 from tests.clients.driver.processes import place, run_command
 from tests.clients.driver.program import Program, running
 from tests.clients.driver.stage import HOST, Stage, our_cluster, real_cluster, standalone, up
@@ -51,13 +51,19 @@ class Run(Parts):
                 future.result()
         self._repeat_failed()
 
-    def _language(self, language: Language) -> None:
+    def build(self, language: Language) -> bool:
+        """Build the programs of a language, and return whether that succeeded."""
         names = ", ".join(library.name for library in language.libraries)
-        if not self._has_tools(names, language.tools):
+        home = self._work / language.directory
+        commands = (self._words(command, home) for command in language.build)
+        return self._has_tools(names, language.tools) and (
+            not language.build or self._part(f"{BUILT}{names}", partial(build_once, commands, home))
+        )
+
+    def _language(self, language: Language) -> None:
+        if not self.build(language):
             return
         home = self._work / language.directory
-        if language.build and not self._part(f"{BUILT}{names}", lambda: self._build(language, home)):
-            return
         with ThreadPoolExecutor(len(language.libraries)) as pool:
             parts: list[Future[bool]] = []
             for library in language.libraries:
@@ -93,12 +99,6 @@ class Run(Parts):
     def _maintain(self, library: Library, home: Path, mode: str) -> str:
         with self._clusters:
             return maintenance.follows_replacement(self._words(library.maintained, home), home, mode)
-
-    def _build(self, language: Language, home: Path) -> str:
-        for command in language.build:
-            # Build with low priority, so that clients that are tested at the same time do not time out.
-            run_command(["nice", "-n", "5", *self._words(command, home)], home, _BUILD_LIMIT_S)
-        return ", ".join(language.build)
 
     def _plain(self, library: Library, home: Path) -> str:
         """Test ordinary use of the library with a cluster and a standalone server. Returns the output."""
