@@ -109,8 +109,12 @@ class FinalizerGuard:
 
 
 def _objects_up_to(generation: int) -> Iterator[list[object]]:
-    """Yields one list, which is made in C when it is asked for, and does not contain itself."""
-    if generation == _OLDEST:
-        return map(gc.get_objects, [None])
-    youngest = map(gc.get_objects, [0])
-    return map(operator.add, map(gc.get_objects, [1]), youngest) if generation else youngest
+    """Yields one list, which is made in C when it is asked for, and does not contain itself.
+
+    The collector sorts the garbage as it finds it in this list, from the end. The oldest objects must stay
+    first, so that a client is finalized before its socket, which would warn that it is still open.
+    """
+    objects = map(gc.get_objects, [generation])
+    for younger in reversed(range(generation)):
+        objects = map(operator.add, objects, map(gc.get_objects, [younger]))
+    return map(operator.itemgetter(slice(None, None, -1)), objects)

@@ -185,6 +185,28 @@ def test_a_finalizer_may_send_a_command(redis_server, midway, by_url, generation
     assert replies == [[b"1", b"1"]]
 
 
+@pytest.mark.parametrize("generation", [0, 1, 2])
+def test_garbage_is_still_finalized_in_the_order_of_its_age(redis_server, generation):
+    order = []
+
+    class Garbage:
+        def __init__(self, number):
+            self.number, self.cycle = number, self
+
+        def __del__(self):
+            order.append(self.number)
+
+    def litter():
+        gc.collect(0)  # so that no collection comes between the three
+        for number in range(3):
+            Garbage(number)
+        gc.collect(generation)
+
+    SHARED.call(litter)
+    wait_until(lambda: gc.collect() >= 0 and len(order) == 3)
+    assert order == [0, 1, 2]
+
+
 @pytest.mark.slow
 def test_garbage_is_freed_while_only_the_servers_run(midway, monkeypatch):
     monkeypatch.setattr("pyredis_cluster.testing.finalizers._GROWTH", 0)
