@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import os
 import re
@@ -14,6 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from pyredis_cluster.cli.up.free_ports import first_free
+from pyredis_cluster.cli.up.shape import Shape
 from tests.support.servers import Program
 from tests.support.wire import ConnectionClosedError, RawClient
 
@@ -72,6 +75,23 @@ def wait_until(holds: Callable[[], bool], limit_s: float = LIMIT_S) -> None:
         time.sleep(0.002)
 
 
+def _with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str]:
+    """Replace `--port auto` for a new `--dir` by ports that stay reserved.
+
+    The directory remembers its ports. Between two starts, `--port auto` of another test would take them.
+    """
+    words = list(arguments)
+    if (
+        "auto" in words
+        and "--dir" in words[:-1]
+        and not (directory / words[words.index("--dir") + 1]).exists()
+    ):
+        reservation = first_free(Shape(3, 1, 0, 0), at_random=True)
+        atexit.register(reservation.close)
+        words[words.index("auto")] = str(min(reservation.ports))
+    return words
+
+
 @contextlib.contextmanager
 def started(
     program: Program,
@@ -81,12 +101,12 @@ def started(
     environment: dict[str, str] | None = None,
     apart: bool = False,
 ) -> Iterator[Running]:
-    """Run the program with exactly these arguments, and kill it at the end of the with-block.
+    """Run the program with these arguments, and kill it at the end of the with-block.
 
     With `apart`, it gets a session of its own, without a terminal.
     """
     output = directory / f"output-{time.monotonic_ns()}.txt"
-    argv = [*program.argv, *arguments]
+    argv = [*program.argv, *_with_lasting_ports(arguments, directory)]
     if sys.platform == "win32" and argv[0] == sys.executable:
         # The python.exe of a virtual environment would only start the process that the test wants to see.
         argv[0] = sys._base_executable
