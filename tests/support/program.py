@@ -81,11 +81,8 @@ def _with_lasting_ports(arguments: tuple[str, ...], directory: Path) -> list[str
     The directory remembers its ports. Between two starts, `--port auto` of another test would take them.
     """
     words = list(arguments)
-    if (
-        "auto" in words
-        and "--dir" in words[:-1]
-        and not (directory / words[words.index("--dir") + 1]).exists()
-    ):
+    kept = directory / words[words.index("--dir") + 1] if "--dir" in words[:-1] else None
+    if "auto" in words and kept is not None and not kept.exists():
         reservation = first_free(Shape(3, 1, 0, 0), at_random=True)
         atexit.register(reservation.close)
         words[words.index("auto")] = str(min(reservation.ports))
