@@ -55,9 +55,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """Give Hypothesis the seed of the run. Report real servers and tools that are missing."""
-    if config.getoption("hypothesis_seed", None) is None:
-        config.option.hypothesis_seed = str(SEED)
+    """Report real servers and tools that are missing."""
     config.pluginmanager.register(Lacking(is_strict=os.environ.get("PYREDIS_TEST_STRICT") == "1"))
 
 

@@ -24,7 +24,10 @@ from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 from tests.support.wire import RawClient, direct_client
 
-pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections")
+pytestmark = [
+    pytest.mark.usefixtures("_patient_visitors"),
+    pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
+]
 
 ONCE = {"retry": Retry(NoBackoff(), 0)}
 

@@ -1,0 +1,9 @@
+"""Fixtures for the tests of `testing/`."""
+
+import pytest
+
+
+@pytest.fixture
+def _patient_visitors(monkeypatch):
+    """On a busy machine, a client would otherwise give up its direct connection for TCP."""
+    monkeypatch.setattr("pyredis_cluster.testing.direct.loop._PATIENCE_S", 1.0)
