@@ -82,21 +82,23 @@ class FinalizerGuard:
     def _hold(self, phase: str, info: dict[str, int]) -> None:
         if phase != "start" or self._release not in _CALLBACKS:
             return
-        if _CALLBACKS[-1] is not self._callback:
-            # Move to the end, to be called again. Python is going through the list, so leave no gap.
-            _CALLBACKS[_CALLBACKS.index(self._callback)] = self._release
-            _CALLBACKS.append(self._callback)
-            return
         # The collector of Python 3.14.0 has no third threshold, and looks at some old objects every time.
         oldest = info["generation"] if gc.get_threshold()[_OLDEST] else _OLDEST
         is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
         if is_due and not self._is_collecting:
             self._is_collecting = True
             self._call_soon(self._collect_elsewhere)
-        self._callback.next_hook = chain(
-            [operator.is_], repeat(self._hold)
-        ).__next__  # Skip the phase "stop".
-        (self._held["stop"],) = _objects_up_to(oldest)  # Unpacking is no call.
+        objects, skipping_stop = _objects_up_to(oldest), chain([operator.is_], repeat(self._hold)).__next__
+        # Others may have added callbacks. Python is going through the list, and after either change of it
+        # comes to this one again.
+        if _CALLBACKS[0] is not self._release:
+            _CALLBACKS.insert(0, self._release)
+        elif _CALLBACKS[-1] is not self._callback:
+            _CALLBACKS[_CALLBACKS.index(self._callback)] = self._release
+            _CALLBACKS.append(self._callback)
+        else:
+            self._callback.next_hook = skipping_stop
+            (self._held["stop"],) = objects  # Unpacking is no call.
 
     def _collect_elsewhere(self) -> None:
         """Free the garbage in a new thread. The test's own threads may all be waiting."""

@@ -5,6 +5,7 @@ import gc
 import signal
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -231,7 +232,8 @@ def test_garbage_is_freed_while_only_the_servers_run(midway, monkeypatch):
 
 
 @pytest.mark.slow
-def test_collections_in_the_servers_thread_do_not_disturb_other_threads(request):
+@pytest.mark.parametrize("place", [0, 1000], ids=["callback first", "callback last"])
+def test_collections_in_the_servers_thread_do_not_disturb_other_threads(request, place):
     """This thread builds tuples, and drops objects whose finalizers must run here and at once."""
     freed = []
 
@@ -244,10 +246,10 @@ def test_collections_in_the_servers_thread_do_not_disturb_other_threads(request)
             gc.collect(generation)
 
     def later_callback(*_):
-        pass
+        time.sleep(0.0001)  # lets the other thread run, as any Python code may
 
     with Server(), ThreadPoolExecutor(1) as pool:
-        gc.callbacks.append(later_callback)
+        gc.callbacks.insert(place, later_callback)
         request.addfinalizer(lambda: gc.callbacks.remove(later_callback))
         collecting = pool.submit(SHARED.call, collect)
         while not collecting.done():
