@@ -78,11 +78,11 @@ MODULES: Final = {
     "sets.members": "sadd scard sismember smembers smismember smove srem",
     "sets.picks": "spop srandmember sscan",
     "sorted_sets.algebra": "zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore",
+    "sorted_sets.count_and_remove": "zcount zlexcount zremrangebylex zremrangebyrank zremrangebyscore",
     "sorted_sets.members": "zadd zcard zincrby zmscore zrandmember zrank zrem zrevrank zscan zscore",
     "sorted_sets.pops": "bzmpop bzpopmax bzpopmin zmpop zpopmax zpopmin",
     "sorted_sets.ranges": "zrange zrangebylex zrangebyscore zrangestore zrevrange zrevrangebylex "
     "zrevrangebyscore",
-    "sorted_sets.count_and_remove": "zcount zlexcount zremrangebylex zremrangebyrank zremrangebyscore",
     "streams.claims": "xautoclaim xclaim xpending",
     "streams.deletion": "",
     "streams.entries": "xadd xdel xlen xrange xrevrange xsetid xtrim",
