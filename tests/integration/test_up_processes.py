@@ -106,6 +106,16 @@ def test_comes_back_from_its_directory_either_way(tmp_path: Path) -> None:
     assert ids[0] == ids[1]
 
 
+def test_a_node_that_has_died_earlier_does_not_fail_the_shutdown(tmp_path: Path) -> None:
+    options = ("up", "--processes", "--port", "auto", "--dir", "kept", "--primaries", "1", "--json")
+    with started(OURS, *options, directory=tmp_path) as process:
+        process.wait_for("\n")
+        os.kill(json.loads(process.text())["nodes"][1]["pid"], signal.SIGKILL)
+        process.wait_for("has ended: signal 9.")
+        process.signal(signal.SIGINT)
+        assert process.wait() == 0
+
+
 def test_a_primary_with_sentinels(tmp_path: Path) -> None:
     options = ("up", "--sentinels", "1", "--replicas", "1", "--port", "auto", "--json")
     with started(OURS, *options, directory=tmp_path) as process:

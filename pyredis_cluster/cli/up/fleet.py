@@ -168,5 +168,4 @@ class Fleet(Place[Any]):
             for plan in self._plans:  # The next start may use other ports.
                 with contextlib.suppress(OSError):
                     os.truncate(node_config(self.options, plan).path("cluster-config-file"), 0)
-        may_have_lost_data = self.is_kept and not self.is_local
-        return int(any(codes) and (may_have_lost_data or not self.is_stopped))
+        return int(any(codes) and not self.is_stopped)

@@ -37,6 +37,7 @@ class ProcessFleet(Fleet):
         self._loop = loop
         self._launched = dict(launched)
         self._ending: asyncio.Future[None] | None = None
+        self._is_data_lost = False
         super().__init__(options, plans, Timeline(loop.time))
 
     def _node_of(self, plan: NodePlan) -> ProcessNode:
@@ -54,10 +55,15 @@ class ProcessFleet(Fleet):
         return process
 
     def _has_ended(self, node: ProcessNode, is_killed: bool) -> None:
-        if is_killed and not self.is_stopped:
+        if self.is_stopped:
+            self._is_data_lost |= self.is_kept and node.exit_code != 0
+        elif is_killed:
             self.timeline.add(f"{node.host}:{node.port}", "killed")
-        elif self.reports and not self.is_stopped:
+        elif self.reports:
             complain(f"Node {node.host}:{node.port} (pid {node.pid}) has ended: {node.end_text}.")
+
+    async def wait_until_stopped(self) -> int:
+        return await super().wait_until_stopped() or int(self._is_data_lost)
 
     def kill(self) -> None:
         for node in self.deployment.nodes:
