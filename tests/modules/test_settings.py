@@ -91,11 +91,17 @@ ONLY_IN_REDIS_8 = {
         'FT.AGGREGATE i * LOAD 1 n WITHCURSOR => ["n" "0"]] :',
         "FT.AGGREGATE i * WITHCURSOR => -INDEX_CURSOR_LIMIT of 1",
     ],
-    "search-default-scorer DOCSCORE": [*SOUNDS, 'FT.SEARCH i john NOCONTENT WITHSCORES => "a" "1"'],
+    "search-default-scorer DOCSCORE": [
+        "FT.CREATE i SCHEMA t TEXT",
+        "HSET a t john",
+        'FT.SEARCH i john NOCONTENT WITHSCORES => "a" "1"',
+    ],
 }
 
 
 def play(port, lines):
+    if "PHONETIC" in " ".join(lines):
+        pytest.importorskip("metaphone")
     with Talk(port) as talk:
         for line in lines:
             request, _, expected = line.partition(" => ")
