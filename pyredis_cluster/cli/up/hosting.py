@@ -190,12 +190,10 @@ async def _start(fleet: Fleet) -> str:
     stopped = asyncio.ensure_future(fleet.wait_until_stopped())
     await asyncio.wait((ready, stopped), return_when=asyncio.FIRST_COMPLETED)
     stopped.cancel()
-    if not ready.done():
+    if fleet.is_stopped:
         ready.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            await ready
-        return ""
-    error = ready.exception()
+    await asyncio.wait([ready])  # If the nodes have ended by themselves, it says why.
+    error = None if ready.cancelled() else ready.exception()
     if error is None or fleet.is_stopped:
         return ""
     if isinstance(error, (UpError, StartError, RuntimeError)):
