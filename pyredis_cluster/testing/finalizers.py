@@ -18,6 +18,7 @@ import operator
 import sys
 from collections.abc import Callable, Iterator
 from itertools import chain, repeat
+from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.server import real_time
@@ -82,6 +83,8 @@ class FinalizerGuard:
     def _hold(self, phase: str, info: dict[str, int]) -> None:
         if phase != "start" or self._release not in _CALLBACKS:
             return
+        if isinstance(sys.getprofile() or sys._getframe().f_trace, FunctionType | MethodType):
+            return  # A debugger or profiler would run Python code while the objects are held.
         # The collector of Python 3.14.0 has no third threshold, and looks at some old objects every time.
         oldest = info["generation"] if gc.get_threshold()[_OLDEST] else _OLDEST
         is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
