@@ -13,6 +13,7 @@ is a function in C, lets them go.
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import operator
 import sys
@@ -30,6 +31,8 @@ else:
 
 _CALLBACKS: Final[list[object]] = getattr(gc, "callbacks", [])  # PyPy has none.
 _OLDEST: Final = 2
+_RESPITE_S: Final = 0.5
+"""The servers answer their clients between two full collections, each of which stops all threads."""
 _GROWTH: Final = 1.25
 """By how much the memory must have grown before all objects are collected again, as in Python's own rule."""
 
@@ -48,11 +51,11 @@ class _Callback(_ThreadLocal):
 class FinalizerGuard:
     """A context in which the garbage collector frees nothing in threads that are between `enter` and `leave`.
 
-    `call_soon` lets the servers' thread call a function. Any thread may use it.
+    `loop` is that of the servers.
     """
 
-    def __init__(self, call_soon: Callable[[Callable[[], None]], object]) -> None:
-        self._call_soon = call_soon
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
         self._callback = _Callback()
         self._held: dict[str, object] = {}
         self._release = self._held.__setitem__
@@ -90,7 +93,7 @@ class FinalizerGuard:
         is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
         if is_due and not self._is_collecting:
             self._is_collecting = True
-            self._call_soon(self._collect_elsewhere)
+            self._loop.call_soon_threadsafe(self._loop.call_later, _RESPITE_S, self._collect_elsewhere)
         objects, skipping_stop = _objects_up_to(oldest), chain([operator.is_], repeat(self._hold)).__next__
         # Others may have added callbacks. Python is going through the list, and after either change of it
         # comes to this one again.

@@ -189,7 +189,7 @@ class LoopThread:
     def _serve(self, started: Future[None], direct: bool) -> None:
         with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
             self._loop = loop = runner.get_loop()
-            with FinalizerGuard(loop.call_soon_threadsafe) as finalizers:
+            with FinalizerGuard(loop) as finalizers:
                 finalizers.enter()
                 if isinstance(loop, OpenLoop):
                     loop.finalizers = finalizers
