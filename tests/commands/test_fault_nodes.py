@@ -81,6 +81,7 @@ async def test_partitions() -> None:
         ("ADD PRIMARY", "syntax error"),
         ("FAILOVER", "a single server has no replica"),
         ("PARTITION {port} FROM", "syntax error"),
+        ("PARTITION {port} FROM {port}", "on both sides"),
         ("RESTORE nothing", "there is no snapshot of that name"),
         ("MIGRATE KEY k PART 2", "PART takes a number from 0 to 1"),
         ("DROP ALL", "syntax error"),
@@ -94,6 +95,14 @@ async def test_bad_arguments(words: str, error: str) -> None:
         reply = await client.call("FAULT", *words.format(port=server.port).split())
         assert error.format(port=server.port).encode() in reply
         assert await client.call("FAULT", "LIST") == b"*0\r\n"
+
+
+async def test_a_refused_node_is_not_started() -> None:
+    async with Cluster(primaries=1, config=ENABLED) as cluster, peer(cluster.nodes[0].port) as client:
+        assert b"only replicate a master" in await client.call(
+            "FAULT", "ADD", "REPLICAOF", cluster.nodes[1].port
+        )
+        assert len(cluster.nodes) == 2
 
 
 async def test_connections_are_dropped() -> None:

@@ -18,6 +18,7 @@ _BAD_DURATION = CommandError("ERR PAUSE takes milliseconds, above 0")
 _MOST_ADVANCED_MS = 100 * 366 * 24 * 3_600_000
 _BAD_TIME = CommandError("ERR time is moved on by milliseconds, up to 100 years")
 _BAD_GRACE = CommandError("ERR GRACE takes whole seconds, above 0")
+_BOTH_SIDES = CommandError("ERR a node cannot be on both sides of a partition")
 _FOR_EVER_MS = float("inf")
 _PLAIN_ACTIONS: dict[bytes, Operation] = {
     b"KILL": "kill",
@@ -149,6 +150,8 @@ def fault_partition(call: Call, argv: list[bytes]) -> Reply:
     if at in (0, len(words) - 1):
         raise SYNTAX_ERROR
     some, others = list(map(parse_port, words[:at])), list(map(parse_port, words[at + 1 :]))
+    if not set(some).isdisjoint(others):
+        raise _BOTH_SIDES
     return perform(call, argv, "partition", some, others, one_way)
 
 

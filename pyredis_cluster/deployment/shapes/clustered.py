@@ -23,6 +23,7 @@ from pyredis_cluster.deployment.readiness import State, View, are_serving, are_s
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
 
@@ -130,11 +131,14 @@ class Clustered(Deployment[MemberT]):
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Start a primary without slots, or a replica, which may still be copying the data afterwards."""
         others = self.running
+        primary_id = await primary.call(membership.id_of) if primary is not None else ""
+        if primary is not None and await primary.call(is_replica):
+            raise CommandError("ERR I can only replicate a master, not a replica.")
         node = await self._start_new_node()
         self._by_port[node.port] = node
         await membership.introduce(node, others)
-        if primary is not None:
-            await node.call(membership.replicate, await primary.call(membership.id_of))
+        if primary_id:
+            await node.call(membership.replicate, primary_id)
         return node
 
     async def remove_node(self, node: MemberT) -> None:
