@@ -74,8 +74,9 @@ def test_a_failover(browser: Browser, tmp_path: Path) -> None:
         user.press("Start")
         expect(user.node(0)).to_have_attribute("aria-label", re.compile(f"A {a} replica"))
         user.show_all()
-        user.do(1, "Kill")
-        user.do(2, "Kill")
+        with connect(d) as client:  # Between two clicks, a replica could take over.
+            for port in (b, c):
+                client.call("FAULT", "NODE", port, "KILL")
         expect(user.reason).to_have_text("No failover: 1 of 3 primaries can vote, and 2 are needed.")
         user.press("Reset")
         expect(user.page.locator("#slot-bar div")).to_have_text([f"A {a}", f"B {b}", f"C {c}"])
