@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import hiredis
-
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.interfaces.connection import NoConnection
+from pyredis_cluster.protocol.request import hiredis
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server

@@ -33,7 +33,7 @@ from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 with warnings.catch_warnings():
     # Free-threaded Python warns that it enables the GIL for hiredis: an error under `-W error`.
     warnings.filterwarnings("ignore", "The global interpreter lock", RuntimeWarning)
-    import hiredis
+    import hiredis as hiredis  # Others import it from here, so that the warning is always hidden.
 
 INLINE_MAX_BYTES = 64 * 1024
 """Maximum length of an inline request, and of a header line."""

@@ -6,11 +6,10 @@ import asyncio
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-import hiredis
-
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
 from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
 
 if TYPE_CHECKING:

@@ -5,13 +5,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
-import hiredis
-
 from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import State, are_serving, is_ready, state_of, states_of
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
 

@@ -9,8 +9,6 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-import hiredis
-
 from pyredis_cluster.deployment.events.request_texts import request_text
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.waiting import until
@@ -23,6 +21,7 @@ from pyredis_cluster.finders.fault_runs.shard import Shard
 from pyredis_cluster.finders.fault_runs.story import short_story
 from pyredis_cluster.finders.fault_runs.traffic import Traffic
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import MissingError, StartError
 

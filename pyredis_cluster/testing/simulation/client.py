@@ -5,9 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-import hiredis
-
 from pyredis_cluster.protocol.command_stream import encode_requests
+from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.testing.simulation.network import SimulatedNetwork
 
 
