@@ -3,6 +3,7 @@
 import sys
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.dropped import DroppedModules
 from pyredis_cluster.moved import MovedModules
 from pyredis_cluster.version import __version__
 
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Cluster", "ClusterCheck", "SentinelGroup", "Server", "__version__", "try_faults", "virtual_time"]
 
+sys.meta_path.insert(0, DroppedModules(sys.modules[__name__]))
 sys.meta_path.append(MovedModules())
 
 _FOR_TESTS = {

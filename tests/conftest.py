@@ -12,8 +12,6 @@ from typing import Final
 
 import pytest
 
-from pyredis_cluster.commands.registry import declared
-from pyredis_cluster.execution.declarations.group import Group
 from tests.support.installed import put_tools_on_path
 from tests.support.lacking import Lacking
 from tests.support.seed import SEED
@@ -128,10 +126,3 @@ def _interruptible() -> None:
         import ctypes
 
         ctypes.windll.kernel32.SetConsoleCtrlHandler(None, False)
-
-
-@pytest.fixture(autouse=True)
-def _handlers_before_pytester(request: pytest.FixtureRequest) -> None:
-    """Import all handlers first. `pytester` forgets later imports, and none can be imported twice."""
-    if "pytester" in request.fixturenames:
-        declared(Group)

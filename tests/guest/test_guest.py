@@ -115,6 +115,24 @@ def test_servers_work_without_a_private_name_of_another_package(name: str) -> No
     python(HERE / "without_private_names.py", *name.split())
 
 
+@pytest.mark.parametrize("before", ["", "import pyredis_cluster.testing.plugin"], ids=["all", "some"])
+def test_modules_that_are_dropped_from_sys_modules(before: str) -> None:
+    program = """
+import contextlib, sys, unittest.mock
+stack = contextlib.ExitStack()
+with unittest.mock.patch.dict(sys.modules):
+    from pyredis_cluster import Server
+    server = stack.enter_context(Server(modules="json"))
+    assert (server.run("INCR", "n"), server.run("HSET", "hash", "a", "1")) == (1, 1)
+assert (server.run("DECR", "n"), server.run("COPY", "hash", "copy")) == (0, 1)
+assert len(server.run("COMMAND", "LIST")) > 200
+stack.close()
+import pyredis_cluster
+assert pyredis_cluster.Server is Server
+"""
+    python("-c", before + program)
+
+
 def test_the_plugin_imports_nothing_that_gevent_must_patch_first() -> None:
     program = """
 import sys, pytest

@@ -35,7 +35,7 @@ LAYERS = (
     ("config",),
     ("diagnosis",),
     ("protocol",),
-    ("system", "socket_errors", "version", "moved", "module_finder"),
+    ("system", "socket_errors", "version", "moved", "dropped", "module_finder"),
 )
 """The layers from top to bottom. A module may import from its own layer and from those below it."""
 
