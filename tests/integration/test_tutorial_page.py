@@ -24,7 +24,7 @@ SESSION = "".join(re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL))
 PARTS = re.split(r"^(?=\$ pyredis-cluster up )", SESSION, flags=re.MULTILINE)[1:]
 LIMIT_S = 60
 # A reader takes time to type. Commands that change nothing are repeated until their output fits.
-CHANGES_NOTHING = re.compile(r" GET | status | check ")
+CHANGES_NOTHING = re.compile(r" GET | status | check | INFO$")
 
 
 def fits(output: str, shown: str) -> bool:
