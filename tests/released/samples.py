@@ -56,6 +56,20 @@ _VECTORS = """
 VADD {b}vectors VALUES 2 1 0 east SETATTR '{"size":1}' | VADD {b}vectors VALUES 2 0.5 1 north
 ? VSIM {b}vectors VALUES 2 1 0.1 WITHSCORES | ? VEMB {b}vectors north | ? VGETATTR {b}vectors east
 """
+_MODULES = r"""
+JSON.SET {b}document $ '{"title":"red shoes","sizes":[41,42.5],"sold":null}' | ? JSON.GET {b}document
+FT.CREATE titles ON JSON SCHEMA $.title AS title TEXT | FT.ALIASADD alias titles | ? FT.SEARCH alias shoe
+FT.SUGADD {b}suggestions shoes 2 PAYLOAD p | ? FT.SUGGET {b}suggestions sh WITHPAYLOADS
+TS.CREATE {b}series LABELS room hall | TS.CREATE {b}sums | TS.CREATERULE {b}series {b}sums AGGREGATION sum 10
+TS.MADD {b}series 1 1.5 {b}series 2 2 {b}series 11 4 | ? TS.RANGE {b}series - + | ? TS.GET {b}sums LATEST
+BF.MADD {b}bloom a b | ? BF.MEXISTS {b}bloom a b c | CF.ADD {b}cuckoo a | ? CF.COUNT {b}cuckoo a
+CMS.INITBYDIM {b}sketch 8 2 | CMS.INCRBY {b}sketch a 3 | ? CMS.QUERY {b}sketch a
+TOPK.RESERVE {b}top 2 | TOPK.ADD {b}top a a b | ? TOPK.LIST {b}top WITHCOUNT
+TDIGEST.CREATE {b}digest | TDIGEST.ADD {b}digest 1 2 9 | ? TDIGEST.QUANTILE {b}digest 0.5 1
+"""
+_ARRAYS = """
+ARSET {b}array 3 a b | ARSET {b}array 100000 far | ? ARMGET {b}array 0 3 4 100000 | ? ARLEN {b}array
+"""
 _NODES = """
 1> SET {a}text other | ? 1> GET {a}text
 ? CLUSTER MYID | ? 1> CLUSTER MYID | ? CLUSTER MYSHARDID | ? GET {a}text | ? 1> GET {b}text
@@ -104,6 +118,11 @@ RELEASES = {
         "valkey-aof": Sample(f"{_ONE} {_AOF} --valkey-version 9.1", _NEWER),
         "sentinel": Sample(f"{_WATCHED} --requirepass {PASSWORD}", _CLASSIC + _SENTINEL + "SAVE"),
         "users": Sample(f"{_ONE} --maxmemory 9mb --aclfile users.acl", _USERS),
+    },
+    "40686fb": {
+        "rdb-14": Sample(f"{_ONE} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS + "SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.8", _NEWER + _MODULES + _ARRAYS),
+        "stack-rdb": Sample(f"{_ONE} --modules all", _CLASSIC + _MODULES + "SAVE"),
     },
 }
 

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
+from pyredis_cluster.cli.up.home import HOME_VARIABLE, Home
 from tests.clients.driver.processes import place
 from tests.released.samples import DATA, HERE, MOST_NODES, RELEASES, ask, up, with_ports
-from tests.support.program import connect
+from tests.support.program import LIMIT_S, connect, wait_until
+from tests.support.servers import our_program
 
 pytestmark = pytest.mark.slow
 
@@ -42,3 +46,18 @@ def test_opens_whole(release: str, name: str) -> None:
 def test_a_sample_has_a_padded_nodes_conf() -> None:
     texts = [path.read_text() for path in (HERE / "98d70bf" / "moving-slot").glob("*/nodes.conf")]
     assert ["    \n" in text and "[7365-" in text for text in texts] == [True, True]
+
+
+def test_a_cluster_that_a_release_has_detached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The files are those of `up --detach --name kept --port 17000`. The test plays the cluster's process."""
+    monkeypatch.setenv(HOME_VARIABLE, str(tmp_path))
+    home = Home(shutil.copytree(HERE / "40686fb" / "detached", tmp_path / "named-kept"))
+    stored = json.loads((home.path / "ready.json").read_text())
+    with contextlib.ExitStack() as stack:
+        with home.occupied():
+            words = [*our_program().argv, "up", "--detach", "--name", "kept", "--port", "17000"]
+            again = subprocess.run(words, capture_output=True, text=True, timeout=LIMIT_S)
+            assert (again.returncode, again.stdout) == (0, stored["table"] + "\n"), again.stderr
+            down = stack.enter_context(subprocess.Popen([*our_program().argv, "down", "kept"]))
+            wait_until(home.stop.exists)
+        assert down.wait(LIMIT_S) == 0
