@@ -1,4 +1,4 @@
-"""The servers of the conformance tests: one of each kind and mode for the whole test session."""
+"""The servers of the conformance tests: one of each kind and mode for all tests of this package."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from tests.support.servers import (
 Laboratory = Callable[[Program, bool], Target]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def laboratory(oracle: Program, ours: Program) -> Iterator[Laboratory]:
     """A function that takes a program and whether to use cluster mode, and returns a server to test with.
 
-    Tests share these servers, which end with the test session.
+    The tests of this package share these servers. They end afterwards, since idle ones use the CPU, too.
     """
     targets: dict[tuple[str, bool], Target] = {}
 
@@ -40,6 +40,7 @@ def laboratory(oracle: Program, ours: Program) -> Iterator[Laboratory]:
             fresh = [add(one, cluster) for one in (program, ours, oracle)]
             with ThreadPoolExecutor(len(fresh)) as pool:
                 list(pool.map(start, {one.name: one for one in fresh}.values()))
+        targets[program.name, cluster].replace_if_down()
         return targets[program.name, cluster]
 
     yield target

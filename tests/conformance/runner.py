@@ -101,6 +101,13 @@ class Target:
             self._server.stop()
             self._server = None
 
+    def replace_if_down(self) -> None:
+        """End a cluster node that an earlier test has left without its slots. Its next use starts another."""
+        if self.cluster and self._server is not None:
+            info = self.control("CLUSTER", "INFO").value
+            if not (isinstance(info, bytes) and b"cluster_state:ok" in info):
+                self.stop()
+
     def clear(self) -> None:
         """Close clients' connections, delete all keys, libraries and users, and turn expiry on again."""
         self.control("CLIENT", "KILL", "SKIPME", "yes")
@@ -119,10 +126,14 @@ class _Connection:
 
     def __init__(self, target: Target, resp: int) -> None:
         self.client = target.connect(REPLY_LIMIT_S)
-        reply = self.client.ask("CLIENT", "ID")
+        try:
+            reply = self.client.ask("CLIENT", "ID")
+            if resp == 3:
+                self.client.call("HELLO", "3")
+        except BaseException:
+            self.client.close()
+            raise
         self.id = reply.value if reply.kind == ":" and isinstance(reply.value, bytes) else b"0"
-        if resp == 3:
-            self.client.call("HELLO", "3")
 
     def placeholder(self, name: bytes) -> bytes:
         if name == b"node":
