@@ -16,6 +16,7 @@ from pyredis_cluster.execution.faults.replies import (
 )
 from pyredis_cluster.execution.faults.wire import Address, WireTrouble
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.net.network import BUS, CLIENT, REPLICATION, SENTINEL
 
 if TYPE_CHECKING:
@@ -217,7 +218,7 @@ class NodeFaults:
         _check_probability(probability)
         cluster = self._server.state.cluster
         if cluster is None:
-            raise RuntimeError("this server is no node of a cluster")
+            raise StateError("this server is no node of a cluster")
         owners = tuple((run, _address(address)) for run, address in (slots or {}).items())
         told = FalseTopology(stale, owners, tuple(map(_address, without)), no_hosts)
         if told == FalseTopology():

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.protocol.request import hiredis
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -45,7 +46,7 @@ class LocalClient(NoConnection):
         session.out.clear()
         reply = self._reader.gets()
         if reply is False:
-            raise RuntimeError(f"{words[0]!r} has no reply yet")
+            raise StateError(f"{words[0]!r} has no reply yet")
         if isinstance(reply, hiredis.ReplyError):
             raise reply
         return reply

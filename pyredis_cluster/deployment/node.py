@@ -16,7 +16,7 @@ from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.server import real_time
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import StartError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.cluster.driver import ClusterDriver
@@ -139,7 +139,7 @@ class LocalNode(ABC):
     def server(self) -> Server:
         """The running server object. Raises RuntimeError if the server is down."""
         if self._server is None:
-            raise RuntimeError(f"the server on {self.address} is not running")
+            raise StateError(f"the server on {self.address} is not running")
         return self._server
 
     @property
@@ -169,7 +169,7 @@ class LocalNode(ABC):
         Raises RuntimeError if the server already runs, and ValueError for directives that are refused.
         """
         if self.is_up:
-            raise RuntimeError(f"the server on {self.address} is running")
+            raise StateError(f"the server on {self.address} is running")
         server = self._server = self._latest = self._new_server()
         self._stay_down()
         self._is_prepared = True
@@ -331,7 +331,7 @@ class LocalNode(ABC):
 def driver_of(node: LocalNode) -> ClusterDriver:
     """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
     if not node.is_up:
-        raise RuntimeError(f"the server on {node.address} is not running")
+        raise StateError(f"the server on {node.address} is not running")
     server = node.server
     assert server.cluster is not None
     server.state.update_time()

@@ -14,6 +14,7 @@ import random
 import socket
 
 from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.server.errors import StateError
 
 # The cluster bus uses port + 10000, which has to be below Linux's ephemeral ports. They begin at 32768.
 PORTS = range(10300, 22768)
@@ -42,7 +43,7 @@ class PortReservation:
                 self.ports.append(port)
         if len(self.ports) < count:
             self.close()
-            raise RuntimeError(f"fewer than {count} free ports in {among.start}-{among.stop - 1}")
+            raise StateError(f"fewer than {count} free ports in {among.start}-{among.stop - 1}")
 
     def close(self) -> None:
         """End the reservation, so that others can use the ports."""

@@ -11,3 +11,7 @@ class MissingError(LookupError):
 
 class UnsupportedError(ValueError):
     """These nodes cannot do an operation, or not with these arguments. Other ValueErrors are bugs."""
+
+
+class StateError(RuntimeError):
+    """An operation is not possible now, such as one on a node that is down. Other RuntimeErrors are bugs."""

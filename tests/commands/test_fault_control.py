@@ -284,16 +284,20 @@ class TestOtherNodesOfUp:
             assert "MOVED" not in text
 
 
-async def test_a_bug_of_ours_is_no_error_reply(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("bug", [KeyError, RuntimeError, RecursionError])
+async def test_a_bug_of_ours_is_no_error_reply(bug: type[Exception], monkeypatch: pytest.MonkeyPatch) -> None:
+    def begin(self: object) -> None:
+        raise bug("bug")
+
     failures = []
     asyncio.get_running_loop().set_exception_handler(
         lambda loop, context: failures.append(context["exception"])
     )
-    monkeypatch.setattr(MigrationSteps, "begin", lambda self: {}["bug"])
+    monkeypatch.setattr(MigrationSteps, "begin", begin)
     async with (
         Cluster(config=ALLOWED) as cluster,
         peer(cluster.nodes[0].port) as client,
     ):
         with pytest.raises(ConnectionClosedError):
             await client.call("FAULT", "MIGRATE", "KEY", "c")
-    assert list(map(repr, failures)) == ["KeyError('bug')"]
+    assert list(map(repr, failures)) == [repr(bug("bug"))]

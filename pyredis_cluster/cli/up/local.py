@@ -17,6 +17,7 @@ from pyredis_cluster.cli.up.sentinels import found_group
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.net.network import Network
 from pyredis_cluster.server.system_clock import SystemClock
@@ -72,7 +73,7 @@ class LocalFleet(Fleet):
 
     def _new_server(self, config: Config, log: Log) -> UpServer:
         if self.is_stopped:
-            raise RuntimeError("the nodes are ending")
+            raise StateError("the nodes are ending")
         # All nodes share the limit of open files of this process, so only the first node logs the limit.
         limit_clients(config, Log(SystemClock(), write_nowhere) if self._has_logged_limit else log)
         self._has_logged_limit, network, may_fail = True, self._network, self.clock is not None

@@ -14,6 +14,7 @@ from pyredis_cluster.cli.up.launch import spawn
 from pyredis_cluster.cli.up.report import PRIMARY, complain
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.node import Launched, ProcessNode
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.options import NodePlan, UpOptions
@@ -47,7 +48,7 @@ class ProcessFleet(Fleet):
 
     def _launch(self, plan: NodePlan) -> Launched:
         if self.is_stopped:
-            raise RuntimeError("the nodes are ending")
+            raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
             process.requests.write(pickle.dumps((self.options, plan, not self._is_starting)))

@@ -18,6 +18,7 @@ from pyredis_cluster.execution.maintenance.replacement import (
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
@@ -215,5 +216,5 @@ async def _result_of(server: Server, begin: Callable[[Callable[[int], None]], ob
     server.state.flush_outboxes()
     await until(lambda: bool(results) or server.stopped.is_set(), math.inf, "the operation has ended")
     if not results:
-        raise RuntimeError("the server has ended during its replacement")
+        raise StateError("the server has ended during its replacement")
     return results[0]

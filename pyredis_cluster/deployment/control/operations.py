@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.node import LocalNode, Member, stop
 from pyredis_cluster.execution.interfaces.control import Operation, replacement_reply
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
-from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
+from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
@@ -40,7 +40,7 @@ class Operations:
         except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
             prefix = "cannot migrate: " * (operation == "migrate")
             raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
-        except (RuntimeError, OSError) as error:
+        except (StateError, OSError) as error:
             raise CommandError(f"ERR {error}") from None
 
     def _node(self, port: int, *, is_up: bool | None = True) -> Member:

@@ -11,6 +11,7 @@ from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
 from pyredis_cluster.persistence.rdb.dump import dump_payload
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
@@ -105,7 +106,7 @@ def put_back(server: Server, data: Data) -> None:
     Raises RuntimeError for a replica, and for a database number that the server does not have.
     """
     if server.replication_roles.primary is not None:
-        raise RuntimeError("a replica has the data of its primary: restore that")
+        raise StateError("a replica has the data of its primary: restore that")
     # Run the commands as if they were read from an AOF. Commands of a client could be refused, because a slot
     # is migrating or has another owner, or for lack of memory.
     session = ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed)
@@ -132,4 +133,4 @@ def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[
 
 
 def _failed(argv: list[bytes], error: CommandError) -> None:
-    raise RuntimeError(f"{argv[0].decode()} of a snapshot: {error}")
+    raise StateError(f"{argv[0].decode()} of a snapshot: {error}")

@@ -12,12 +12,14 @@ import traceback
 from collections.abc import Callable
 from typing import IO, Any
 
+from pyredis_cluster.server.errors import StateError
+
 
 class Channel:
     """One end. Each has a `subject`, which is the first argument of the functions that the other one calls.
 
     Both streams are buffered. A thread reads `incoming`, because not every event loop can watch a pipe. At
-    its end, the thread calls `closed`, and all calls fail with RuntimeError and the text that this returns.
+    its end, the thread calls `closed`, and all calls fail with StateError and the text that this returns.
     """
 
     def __init__(
@@ -41,7 +43,7 @@ class Channel:
     async def call(self, function: Callable[..., Any], *arguments: object) -> Any:
         """Call a function there, await its result if necessary, and return that, or raise its exception."""
         if self.ended.done():
-            raise RuntimeError(self.ended.result())
+            raise StateError(self.ended.result())
         number = next(self._numbers)
         result = self._waiting[number] = self._loop.create_future()
         self._send(number, function, arguments)
@@ -96,7 +98,7 @@ class Channel:
         self.ended.set_result(reason)
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(RuntimeError(reason))
+                waiting.set_exception(StateError(reason))
 
 
 def _portable(error: Exception) -> Exception:

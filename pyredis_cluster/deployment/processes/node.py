@@ -12,6 +12,7 @@ from typing import IO, Any, Final, NamedTuple, TypeVar
 
 from pyredis_cluster.deployment.node import LocalNode, stop
 from pyredis_cluster.deployment.processes.channel import Channel
+from pyredis_cluster.server.errors import StateError
 
 _T = TypeVar("_T")
 
@@ -100,7 +101,7 @@ class ProcessNode:
 
     async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
         """Call a function that changes nothing. None if the node is down, or does not answer soon."""
-        with contextlib.suppress(TimeoutError, RuntimeError):
+        with contextlib.suppress(TimeoutError, StateError):
             async with asyncio.timeout(_PATIENCE_S):
                 result: _T | None = await self._channel.call(LocalNode.look, function)
                 return result

@@ -25,7 +25,7 @@ from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import SLOT_COUNT
-from pyredis_cluster.server.errors import MissingError, StartError, UnsupportedError
+from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
 
 _ANNOUNCE_S: Final = 1.0
 """The pause between two announcements at the start. More messages would slow a large cluster down."""
@@ -89,7 +89,7 @@ class Clustered(Deployment[MemberT]):
     async def snapshot(self) -> ClusterSnapshot:
         """Copy all keys, and the roles and slots of the nodes. O(data). Raises RuntimeError."""
         if not await self._is_whole():
-            raise RuntimeError("there is no snapshot of a cluster that is not whole: wait until it is ready")
+            raise StateError("there is no snapshot of a cluster that is not whole: wait until it is ready")
         return ClusterSnapshot(
             tuple(node.port for node in self.nodes),
             tuple(await self._each(self.nodes, _nodes_conf)),

@@ -7,6 +7,8 @@ import math
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, Protocol
 
+from pyredis_cluster.server.errors import StateError
+
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
@@ -103,7 +105,7 @@ class Clock:
             jumps = 0
             while end_s - time.time() > _LAST_S + _BETWEEN_JUMPS_S:
                 if jumps == _MOST_JUMPS:
-                    raise RuntimeError(
+                    raise StateError(
                         f"after {delay_s - (end_s - time.time()):.0f} s time was moved no further: something "
                         "sets a timer again and again, each for some seconds; advance by less at once"
                     )

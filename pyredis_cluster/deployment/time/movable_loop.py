@@ -18,6 +18,7 @@ from functools import partial
 from typing import Any, Final, TypeVar, TypeVarTuple, Unpack, cast
 
 from pyredis_cluster.server import real_time
+from pyredis_cluster.server.errors import StateError
 
 _T = TypeVar("_T")
 _Args = TypeVarTuple("_Args")
@@ -249,7 +250,7 @@ class MovableLoop:
 
     def _check_unmoved(self) -> None:
         if self._is_moving:
-            raise RuntimeError("time is being moved already")
+            raise StateError("time is being moved already")
 
     async def pass_until(self, end_s: float) -> None:
         """Run all timers that are due until `end_s`, in order, and deliver messages in between.

@@ -23,7 +23,7 @@ from pyredis_cluster.finders.fault_runs.traffic import Traffic
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.server.errors import MissingError, StartError
+from pyredis_cluster.server.errors import MissingError, StartError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 _HOUSEKEEPING: Final = frozenset({"connection", "cluster", "sentinel", "server"})
 """The groups of the commands with which clients greet a server and ask for the topology."""
 _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
-_OBSTACLES: Final = (TimeoutError, MissingError, RuntimeError, StartError, CommandError, hiredis.ReplyError)
+_OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
 """Errors that mean that a fault cannot be injected, because the test has broken or stopped the servers."""
 
 

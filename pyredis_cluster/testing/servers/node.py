@@ -18,6 +18,7 @@ from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
 from pyredis_cluster.execution.maintenance.replacement import Schedule
+from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.log import FileWriter, Log
 from pyredis_cluster.server.net.network import Network
 from pyredis_cluster.server.server import Server as RunningServer
@@ -49,7 +50,7 @@ _LINES_KEPT = 1000
 HOST = "127.0.0.1"
 
 
-class RealFilesError(RuntimeError):
+class RealFilesError(StateError):
     """A server cannot return to its first state, because its files are in a directory of the user."""
 
 

@@ -17,6 +17,7 @@ from contextvars import Context
 from ssl import SSLContext, create_default_context
 from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeVarTuple, Unpack
 
+from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.tls.connection import connect_securely
 from pyredis_cluster.testing.simulation.clock import SimulatedClock
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
@@ -101,7 +102,7 @@ class ProgramLoop(VirtualLoop):
     def moving(self) -> Iterator[None]:
         """A context in which `pass_until` and `jump` move time. Raises RuntimeError if it is nested."""
         if self._is_moving:
-            raise RuntimeError("time is being moved already")
+            raise StateError("time is being moved already")
         self._is_moving = True
         try:
             yield
@@ -121,7 +122,7 @@ class ProgramLoop(VirtualLoop):
 
     def stand_still(self) -> None:
         """Raise RuntimeError: a test cannot stop virtual time, which passes only while the program waits."""
-        raise RuntimeError("virtual time needs no freezing: it only passes while everyone waits")
+        raise StateError("virtual time needs no freezing: it only passes while everyone waits")
 
     go_on = stand_still
 
