@@ -332,6 +332,8 @@ def test_only_the_shell_and_the_command_line_touch_the_outside_world(imports: li
     pure = [each for each in imports if each.layer not in WITH_IO and each.module not in harmless]
     # This module only converts dates. It reads no clock.
     pure = [each for each in pure if each.importer != ROOT / "modules/search/pipeline/dates.py"]
+    # This one only needs `sys.modules`.
+    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "dropped.py", "sys")]
     assert [str(each) for each in pure if each.module.partition(".")[0] in IMPURE] == []
 
 
