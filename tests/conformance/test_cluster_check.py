@@ -84,6 +84,7 @@ def verdicts(section, real, ours):
                 )
 
 
+@pytest.mark.real_timing  # Replies have half a second, and pushes of the real node may come between them.
 @pytest.mark.parametrize(("version", "group"), CASES)
 def test_group(version, group, laboratory, monkeypatch, record_property):
     # A section that is meant for the other mode waits in vain for some replies.
