@@ -276,8 +276,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
                 f'Sentinel([("{host}", {sentinel_port})]{py_sentinel}).master_for("{MASTER_NAME}"{py_login})',
             ),
         ]
-    width = max(len(name) for name, _ in rows) + 3
-    return [f"  {name:<{width}}{text}" for name, text in rows]
+    return [f"  {name:<12}{text}" for name, text in rows]
 
 
 def _for_shell(word: str) -> str:
