@@ -59,10 +59,11 @@ class TestFreeze:
     async def test_ends_by_itself(self) -> None:
         async with serving() as server, peer(server) as client:
             await client.call("PING")
-            started_s = time.monotonic()
+            # The timers of uvloop follow its own clock, which counts whole milliseconds.
+            started_s = server.loop.time()
             server.freeze(50)
             assert await client.call("PING") == b"+PONG\r\n"
-            assert time.monotonic() - started_s >= 0.05
+            assert server.loop.time() - started_s >= 0.049
 
     def test_the_longer_time_counts(self) -> None:
         async def scenario(world: World) -> None:
