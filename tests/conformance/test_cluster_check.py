@@ -84,7 +84,7 @@ def verdicts(section, real, ours):
                 )
 
 
-@pytest.mark.real_timing  # Replies have half a second, and pushes of the real node may come between them.
+@pytest.mark.real_timing  # The real node has half a second for each reply.
 @pytest.mark.parametrize(("version", "group"), CASES)
 def test_group(version, group, laboratory, monkeypatch, record_property):
     # A section that is meant for the other mode waits in vain for some replies.
@@ -102,8 +102,8 @@ def test_group(version, group, laboratory, monkeypatch, record_property):
                     counts["refused"] += 1
                     if not errors and rules.SPLIT not in broken:
                         wrong.append(f"line {step.line} is not reported: {step.text}: {reply[:90]}")
-                # An error or a missing reply is no acceptance, and a queued request is judged at EXEC.
-                elif not reply.startswith((b"-", b"<", b"+QUEUED")):
+                # An error, a push or a missing reply is no acceptance. A queued request is judged at EXEC.
+                elif not reply.startswith((b"-", b">", b"<", b"+QUEUED")):
                     counts["accepted"] += 1
                     if errors - {rules.UNDECLARED_KEY.name}:
                         wrong.append(f"line {step.line} is accepted, but breaks {errors}: {step.text}")
