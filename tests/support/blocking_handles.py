@@ -30,10 +30,10 @@ _CHANGES = {
 
 def blocking_source():
     """The content of `TARGET`, apart from its formatting."""
-    text = _HEAD + SOURCE.read_text("utf-8").split('"""', 2)[2]
+    text = SOURCE.read_text("utf-8").split('"""', 2)[2]
     for old, new in _CHANGES.items():
         text = text.replace(old, new)
-    return text
+    return _HEAD + text
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Handles for tests without an event loop: each method returns when it is done.
 
-Do not edit: `python -m tests.support.blocking_handles` writes this file from `blocking.py`.
+Do not edit: `python -m tests.support.blocking_handles` writes this file from `awaitable.py`.
 """
 
 from __future__ import annotations
