@@ -77,7 +77,8 @@ def test_every_call_is_still_possible():
         for part in name.split("."):
             value = inspect.getattr_static(value, part) if inspect.isclass(value) else getattr(value, part)
         value = getattr(value, "__func__", value)
-        if not takes(value, released):
+        # A method that is inherited from asyncio has the parameters of this version of Python.
+        if not getattr(value, "__module__", "").startswith("asyncio.") and not takes(value, released):
             broken.append(f"{module}.{name}{released} is now {parameters(value)}")
     assert broken == []
 
