@@ -397,7 +397,7 @@ MOVED: dict[str, str] = {
     "testing.fault_runs.in_process": "testing.finding.fault_block",
     "testing.fault_runs.injector": "finders.fault_runs.injector",
     "testing.fault_runs.outcomes": "finders.fault_runs.outcomes",
-    "testing.fault_runs.points": "finders.fault_runs.points",
+    "testing.fault_runs.points": "finders.fault_runs.points finders.fault_runs.kinds",
     "testing.fault_runs.shard": "finders.fault_runs.shard",
     "testing.fault_runs.story": "finders.fault_runs.story",
     "testing.fault_runs.traffic": "finders.fault_runs.traffic",

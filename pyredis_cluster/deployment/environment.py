@@ -24,7 +24,10 @@ _ASSIGNMENT: Final = re.compile(r"([^=\s]+)\s*=\s*(.*)", re.DOTALL)
 
 @dataclass(frozen=True, slots=True)
 class Endpoints:
-    """How clients reach a group of servers. `nodes` has the host and port of each, a primary first."""
+    """How clients reach a group of servers. `nodes` has the host and port of each, a primary first.
+
+    `endpoint` is the address that follows the primary, if there is one.
+    """
 
     nodes: Sequence[tuple[str, int]]
     username: str = ""
@@ -32,10 +35,11 @@ class Endpoints:
     sentinels: Sequence[tuple[str, int]] = ()
     master_name: str = ""
     certificates: Certificates | None = None
+    endpoint: tuple[str, int] | None = None
 
     def fields(self) -> dict[str, str]:
         """The value for each name in `FIELDS`; empty if these servers have no such thing."""
-        host, port = self.nodes[0]
+        host, port = self.endpoint or self.nodes[0]
         files = self.certificates
         return {
             "url": url_of(host, port, self.username, self.password, tls=files is not None),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
@@ -177,6 +178,21 @@ class NodeFaults:
         # The remaining options have the same names as the fields of `WireTrouble`.
         fields: dict[str, Any] = {**trouble}
         return self._begin(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
+
+    def black_hole(self, seconds: float = math.inf, *, client_id: int | None = None) -> int:
+        """Lose all packets of the server and its ports, or only those of the client with that CLIENT ID.
+
+        The fault ends after `seconds` of the servers' clock, or at `heal`. On Linux, `connect` hangs, and the
+        keepalive and TCP_USER_TIMEOUT of clients fire. Elsewhere only the data is held back, and the server's
+        log says so. Returns the number of the fault. Raises ValueError if there is no such client.
+        """
+        if not seconds > 0:
+            raise ValueError(f"seconds {seconds}: a black hole lasts longer than 0 s")
+        duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
+        try:
+            return int(self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0)))
+        except CommandError:
+            raise ValueError(f"this server has no client with the id {client_id!r}") from None
 
     def hold_replication(self, *, seconds: float = 0, bytes: int = 0) -> int:
         """Delay the data that this replica gets from its primary, without closing the connection.

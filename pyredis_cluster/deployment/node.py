@@ -59,6 +59,8 @@ class LocalNode(ABC):
     def __init__(self, host: str, port: int) -> None:
         self.host = host
         self.port = port
+        self.endpoint_port = 0
+        """The port of the endpoint while this node has it; else 0."""
         self._server: Server | None = None
         self._latest: Server | None = None
         """The server, also after `kill` and `stop`."""
@@ -173,6 +175,7 @@ class LocalNode(ABC):
         server = self._server = self._latest = self._new_server()
         self._stay_down()
         self._is_prepared = True
+        server.listeners.endpoint_port = self.endpoint_port
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._note("stopped"))

@@ -37,6 +37,7 @@ class State:
     host: str
     port: int
     is_paused: bool
+    """Whether the node is paused, or in a black hole."""
     is_serving: bool
     """Whether the node has its data, is in sync if it is a replica, and finds its cluster ok."""
     primary: tuple[str, int] | None
@@ -58,11 +59,12 @@ def state_of(node: LocalNode) -> State:
     """The state of a running node. O(nodes)."""
     server = node.server
     config, roles, maintenance = server.config, server.replication_roles, server.state.maintenance
+    faults = server.state.faults
     has_begun = server.cluster is not None or not config.flag("cluster-enabled")
     state = State(
         node.host,
         node.port,
-        server.freezer.is_paused,
+        server.freezer.is_paused or (faults is not None and faults.is_cut_off),
         has_begun and not server.loading.is_active and (not node.is_replica or roles.is_link_up),
         roles.primary,
         server.state.replication.offset if roles.primary is None else roles.processed_offset,

@@ -177,6 +177,11 @@ class Session(Client):
         """Whether the requests are those of a script that may use keys of several slots."""
         return False
 
+    @property
+    def waits_in_fault(self) -> bool:
+        """Whether the client waits for the result of FAULT, so that the operation must not close it."""
+        return self.blocked is not None and self.blocked.entry.command.name.startswith("fault|")
+
     def time_us(self) -> int:
         """The Unix time in microseconds for the command TIME. It stands still while a transaction runs."""
         now_us = (self.server.data_unix_ns or self.server.clock.unix_ns)() // 1000

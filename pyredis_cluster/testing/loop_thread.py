@@ -45,6 +45,10 @@ class LoopThread:
         self._inherited: list[asyncio.AbstractEventLoop | None] = []
         self.reserved_until: asyncio.Event | None = None
         """If it is not None, the work of other threads begins only after this event."""
+        self.before_stop: Callable[[], object] | None = None
+        """Called before servers are stopped. It makes `reserved_until` come soon."""
+        self.allows_direct = True
+        """Whether new connections of clients may be direct ones."""
 
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
@@ -115,6 +119,8 @@ class LoopThread:
         if self._is_inherited:
             return
         try:
+            if self.before_stop is not None:
+                self.before_stop()
             self.run(servers.stop())
         finally:
             self.release()

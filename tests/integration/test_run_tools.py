@@ -70,6 +70,19 @@ def test_faults_with_sentinels_and_an_allowed_exit_code(tmp_path):
     assert code == 0
 
 
+def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
+    program = "ask('SET a 1'); sys.exit(ask('GET a') != '$1')"
+    options = ("--fault-kinds", "all", "--fault-outage", "0.5", "--fault-jobs", "4")
+    options += ("--standalone", "--replicas", "1", "--endpoint", "--faults-json", "report.json")
+    code, text = run_with(tmp_path, "socket.setdefaulttimeout(1)\n" + program, *options)
+    report = json.loads((tmp_path / "report.json").read_text())
+    assert code == 1
+    assert report["tried"] == report["points"] == 29
+    assert {point.partition(":")[0] for point in report["failed"]} == {"lost_write", "outage", "readonly"}
+    assert report["not_applicable"] == ["reshard", "stale_read", "expiry", "reordered"]
+    assert "Could not apply without a key in a cluster: reshard. Use " in text
+
+
 def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
     code, text = run_with(tmp_path, "ask('GET a'); sys.exit(4)", "--standalone", "--faults")
     assert (code, text.strip()) == (4, "The command fails without a fault, so none was tried.")
@@ -81,6 +94,7 @@ def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
         ("--faults --cluster-check", "cannot be used with --faults"),
         ("--faults --processes", "not --processes"),
         ("--faults --dir data", "cannot be used with --dir"),
+        ("--fault-jobs 2 --port 7000", "each run needs ports of its own"),
         ("--fault-kinds crash", "there is no kind of fault 'crash'"),
         ("--cluster-allow KEYS", "there is no rule 'KEYS'"),
     ],

@@ -16,8 +16,8 @@ class Planted:
 
     scenario: Callable
     found_by: str
-    bug: Callable
-    twin: Callable
+    bug: object
+    twin: object
     given: tuple[str, ...]
     fixture: str
 

@@ -86,3 +86,16 @@ def by_index(client):
 def invalidation(servers, pages):
     client = servers.client()
     assert sum(client.delete(page) for page in pages(client)) == 2
+
+
+def count_scanned(client):
+    return len(list(client.scan_iter("page:*")))
+
+
+def count_distinct(client):
+    return len(set(client.scan_iter("page:*")))
+
+
+@planted("reordered", count_scanned, count_distinct, "MSET page:1 a page:2 b", fixture="redis_server")
+def size_of_the_cache(servers, count):
+    assert count(servers.client()) == 2

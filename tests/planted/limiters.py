@@ -65,3 +65,13 @@ def tag_of_user(user):
 def many_users(servers, key_of):
     client = servers.client()
     assert all(client.incr(key_of(user)) == 1 for user in range(30))
+
+
+def count_if_it_exists(client):
+    return client.incr("hits:ann") if client.exists("hits:ann") else client.set("hits:ann", 1, ex=60)
+
+
+@planted("expiry", count_if_it_exists, expire_then_count, "SET hits:ann 1 EX 60", fixture="redis_server")
+def window_that_ends_in_between(servers, count):
+    count(servers.client())
+    assert servers.run("TTL", "hits:ann") != -1, "ann is limited for ever"

@@ -1,5 +1,7 @@
 """Payments and orders."""
 
+import threading
+
 from tests.planted import planted
 from tests.planted.durable import durably
 
@@ -124,3 +126,22 @@ def cart_with_tag(user):
 @planted("empty_tag", cart_without_format, cart_with_tag)
 def cart(servers, key_of):
     assert servers.client().sadd(key_of("ann"), "book") == 1
+
+
+def read_then_write(client):
+    client.set("balance", int(client.get("balance")) + 5)
+
+
+def add_in_one_step(client):
+    client.incrby("balance", 5)
+
+
+@planted("race", read_then_write, add_in_one_step, "SET balance 0", fixture="redis_server")
+def two_deposits(servers, deposit):
+    first, second = servers.client(), servers.client()
+    early = threading.Thread(target=deposit, args=[first])
+    early.start()
+    early.join(0.5)  # Undisturbed, the first deposit is over before the second begins.
+    deposit(second)
+    early.join()
+    assert servers.run("GET", "balance") == b"10"

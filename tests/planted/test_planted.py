@@ -1,24 +1,31 @@
 """Each planted bug is found, and no mended twin raises an alarm.
 
-A twin gets all kinds of faults. The exception is `lost_write`, which only code that uses WAIT can survive,
-and which only the twins of such bugs get.
+The twin of a bug for one of the default kinds gets all of these. The exception is `lost_write`, which only
+code that uses WAIT can survive. Other twins get the kind that finds their bug.
 """
 
 from __future__ import annotations
 
 import pytest
 
-from pyredis_cluster import ClusterCheck, try_faults
+from pyredis_cluster import ClusterCheck, SentinelGroup, try_faults
 from pyredis_cluster.finders.cluster_check.rules import RULES
-from pyredis_cluster.finders.fault_runs.points import KINDS
-from tests.planted import Planted, caches, limiters, locks, payments, queues
+from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS
+from tests.planted import Planted, caches, connections, limiters, locks, payments, queues
 
+OUTAGE_S = 1
 ALL = {
     name: value
-    for module in (payments, queues, locks, limiters, caches)
+    for module in (payments, queues, locks, limiters, caches, connections)
     for name, value in vars(module).items()
     if isinstance(value, Planted)
 }
+
+
+@pytest.fixture
+def hosted():
+    with SentinelGroup(replicas=1, sentinels=0, endpoint=True) as group:
+        yield group
 
 
 def those_found_by(names):
@@ -36,7 +43,7 @@ def play(case, servers, variant):
 
 
 def test_there_is_a_bug_for_each_rule_and_kind():
-    assert {case.found_by for case in ALL.values()} == {*RULES, *KINDS}
+    assert {case.found_by for case in ALL.values()} == {*RULES, *ALL_KINDS}
 
 
 @those_found_by(RULES)
@@ -49,17 +56,19 @@ def test_the_check(case, redis_server):
 
 
 @pytest.mark.long
-@those_found_by(KINDS)
+@those_found_by(ALL_KINDS)
 def test_faults_find_the_bug(case, request):
     servers = request.getfixturevalue(case.fixture)
     with pytest.raises(AssertionError, match=rf'^fails when (?s:.*)replay: at="{case.found_by}'):
-        try_faults(lambda: play(case, servers, case.bug), case.found_by)
+        try_faults(lambda: play(case, servers, case.bug), case.found_by, outage_s=OUTAGE_S)
 
 
 @pytest.mark.long
-@those_found_by(KINDS)
+@those_found_by(ALL_KINDS)
 def test_the_twin_survives_faults(case, request):
     servers = request.getfixturevalue(case.fixture)
     kinds = [kind for kind in KINDS if kind != "lost_write" or kind == case.found_by]
-    summary = try_faults(lambda: play(case, servers, case.twin), *kinds)
+    kinds = kinds if case.found_by in KINDS else [case.found_by]
+    summary = try_faults(lambda: play(case, servers, case.twin), *kinds, outage_s=OUTAGE_S)
+    assert not summary.startswith("0 of")
     assert summary.endswith("; 0 failed")

@@ -130,6 +130,7 @@ UP_ROOMS = (
 DEPLOYMENT_ROOMS = (
     ("control",),
     ("shapes",),
+    ("endpoint",),
     ("cluster", "partitions", "place", "processes", "surveying"),
     ("readiness",),
     ("node",),

@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_EXECUTABLE, NOT_FOUND
@@ -23,25 +24,26 @@ _OF_KEYS: Final = ("SIGINT", "SIGQUIT", "SIGBREAK")
 
 
 class Command:
-    """A program with its arguments. It can be run several times, one after another."""
+    """A program with its arguments. It can be run several times, also at once."""
 
     def __init__(self, words: Sequence[str]) -> None:
         self.words = list(words)
         self.interrupted_by = 0
         """The number of the last signal that has asked this process to end; 0 if none has."""
-        self._process: subprocess.Popen[bytes] | None = None
+        self._processes: set[subprocess.Popen[bytes]] = set()
 
     def pass_on_signals(self, otherwise: Callable[[], object]) -> None:
         """From now on, send signals on to the running command. Between runs, they call `otherwise`."""
 
         def received(name: str) -> None:
             number = signal.Signals[name]
-            if name in ENDING or name in _OF_KEYS or self._process is None:
+            if name in ENDING or name in _OF_KEYS or not self._processes:
                 self.interrupted_by = number
-            if self._process is None:
+            if not self._processes:
                 otherwise()
             elif not (name in _OF_KEYS and _is_in_foreground()):
-                self._process.send_signal(number)
+                for process in self._processes:
+                    process.send_signal(number)
 
         handle_ending_signals(received, _PASSED_ON)
 
@@ -55,15 +57,17 @@ class Command:
         # Windows itself finds only `.exe` files, but programs such as npm and mvn are `.cmd` files.
         path = shutil.which(name, path=environment.get("PATH")) if sys.platform == "win32" else None
         try:
-            self._process = subprocess.Popen([path or name, *arguments], env=environment, **streams)  # noqa: ASYNC220
+            process = subprocess.Popen([path or name, *arguments], env=environment, **streams)  # noqa: ASYNC220
         except OSError as error:
             complain(f"Cannot run {name}: {error.strerror}")
             return NOT_FOUND if isinstance(error, FileNotFoundError) else NOT_EXECUTABLE
-        try:
-            return await asyncio.to_thread(self._process.wait)
-        finally:
-            self._process.kill()  # It still runs only if this call was cancelled.
-            self._process = None
+        self._processes.add(process)
+        with ThreadPoolExecutor(1) as thread:  # The loop's own threads are too few for many processes.
+            try:
+                return await asyncio.wrap_future(thread.submit(process.wait))
+            finally:
+                process.kill()  # It still runs only if this call was cancelled.
+                self._processes.remove(process)
 
 
 def _is_in_foreground() -> bool:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 from collections import deque
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from pyredis_cluster.cli.run.command import Command, end_as
+from pyredis_cluster.cli.up.free_ports import first_free
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
-from pyredis_cluster.cli.up.options import Wanted
+from pyredis_cluster.cli.up.options import Wanted, plan
 from pyredis_cluster.cli.up.report import complain, endpoints_of
 from pyredis_cluster.deployment.events.timeline import Event
 
@@ -18,11 +21,36 @@ _EVENTS_SHOWN = 200
 
 @dataclass(frozen=True, slots=True)
 class Suite:
-    """A command, the nodes that are ready for it, and the environment in which it finds them."""
+    """A command, the nodes that are ready for it, and the templates of further environment variables."""
 
     command: Command
     nodes: Nodes
-    environment: Mapping[str, str]
+    templates: Mapping[str, str]
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """The environment in which the command finds the nodes."""
+        endpoints = endpoints_of(self.nodes.options, self.nodes.fleet.reports)
+        return endpoints.environment(os.environ, self.templates)
+
+
+@contextlib.asynccontextmanager
+async def copies_of(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
+    """A context with the same command on `count` further sets of nodes, on free ports. Raises UpError."""
+    from pyredis_cluster.cli.up.local import LocalFleet
+
+    first, copies = suite.nodes, []
+    async with contextlib.AsyncExitStack() as running:
+        for _ in range(count):
+            reserved = first_free(first.options.shape, at_random=True)
+            running.callback(reserved.close)
+            options = replace(first.options, shape=replace(first.options.shape, port=min(reserved.ports)))
+            fleet = LocalFleet(asyncio.get_running_loop(), options, plan(options, first.directory))
+            nodes = replace(first, fleet=fleet, options=options)
+            await nodes.start()
+            running.push_async_callback(nodes.end)
+            copies.append(replace(suite, nodes=nodes))
+        yield copies
 
 
 async def run_once(suite: Suite) -> int:
@@ -56,8 +84,7 @@ def run_suite(
         try:
             if command.interrupted_by:
                 return -command.interrupted_by
-            endpoints = endpoints_of(nodes.options, nodes.fleet.reports)
-            return await use(Suite(command, nodes, endpoints.environment(os.environ, templates)))
+            return await use(Suite(command, nodes, templates))
         finally:
             await nodes.end()
 

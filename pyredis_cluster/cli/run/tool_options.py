@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -12,7 +13,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.cli.run.suite import Suite
 
 _OF_CHECK: Final = ("cluster_check", "cluster_check_json", "cluster_allow")
-_OF_FAULTS: Final = ("faults", "fault_kinds", "fault_budget", "fault_seed", "fault_allow_exit", "fault_at")
+_OF_FAULTS: Final = (
+    *("faults", "faults_json", "fault_kinds", "fault_budget", "fault_seed"),
+    *("fault_outage", "fault_jobs", "fault_allow_exit", "fault_at"),
+)
 _OPTIONS: Final = (
     click.option(
         "--cluster-check",
@@ -37,10 +41,17 @@ _OPTIONS: Final = (
         help="Run the command again and again, with a fault at each of its requests.",
     ),
     click.option(
+        "--faults-json",
+        type=click.Path(dir_okay=False, writable=True, path_type=Path),
+        metavar="FILE",
+        help="Write the results of these runs as JSON, too.",
+    ),
+    click.option(
         "--fault-kinds",
         metavar="KIND,...",
-        help="Some of lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read."
-        "  [default: all]",
+        help="By default lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. There"
+        " are also restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race and"
+        " reordered; `all` tries every kind.",
     ),
     click.option(
         "--fault-budget",
@@ -49,6 +60,18 @@ _OPTIONS: Final = (
         help="The most runs with a fault.  [default: 100]",
     ),
     click.option("--fault-seed", type=int, metavar="SEED", help="Chooses the runs if there could be more."),
+    click.option(
+        "--fault-outage",
+        type=click.FloatRange(0, 3600, min_open=True),
+        metavar="SECONDS",
+        help="How long an outage lasts, in real time. No reply is later than this.  [default: 10]",
+    ),
+    click.option(
+        "--fault-jobs",
+        type=click.IntRange(1, 64),
+        metavar="RUNS",
+        help="How many runs with a fault go on at once, each on nodes of its own.  [default: 1]",
+    ),
     click.option(
         "--fault-allow-exit",
         type=int,
@@ -86,6 +109,8 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
         raise click.UsageError(
             "--faults cannot be used with --dir, because it deletes the data for each run."
         )
+    if (values["fault_jobs"] or 1) > 1 and values["port"]:
+        raise click.UsageError("--fault-jobs cannot be used with --port: each run needs ports of its own.")
     try:
         return _checking(values) if checks else _injecting(values) if injects else run_once
     except ValueError as error:
@@ -100,12 +125,21 @@ def _checking(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
 
 
 def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
-    from pyredis_cluster.cli.run.faults import replay, run_with_faults
-    from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Choice
+    from pyredis_cluster.cli.run.faults import FaultRuns
+    from pyredis_cluster.cli.up.report import complain
+    from pyredis_cluster.finders.fault_runs.campaign import Choice
     from pyredis_cluster.finders.fault_runs.points import parse_point
 
-    if values["fault_at"] is not None:
-        return partial(replay, parse_point(values["fault_at"]))
+    given = {
+        "budget": values["fault_budget"],
+        "seed": values["fault_seed"],
+        "outage_s": values["fault_outage"],
+    }
     kinds = values["fault_kinds"].split(",") if values["fault_kinds"] else ()
-    choice = Choice(kinds, values["fault_budget"] or BUDGET, values["fault_seed"] or 0)
-    return partial(run_with_faults, choice, values["fault_allow_exit"])
+    choice = Choice(kinds, **{name: value for name, value in given.items() if value is not None})
+    runs = FaultRuns(choice, values["fault_allow_exit"], values["fault_jobs"] or 1, values["faults_json"])
+    if values["fault_at"] is None:
+        return runs.run_all
+    if runs.json_path is not None:
+        complain(f"A replay leaves {runs.json_path} as it is.")
+    return partial(runs.replay, parse_point(values["fault_at"]))

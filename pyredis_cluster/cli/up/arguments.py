@@ -57,6 +57,14 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             help="Start a primary, its replicas and this number of sentinels instead of a cluster.",
         ),
         click.option(
+            "--endpoint",
+            type=click.Choice(["keep", "close"]),
+            is_flag=False,
+            flag_value="keep",
+            help="Let --port be an address that follows the primary, as with a hosted service; the nodes get"
+            " the next ports. When it moves, old connections are kept (the default) or closed.",
+        ),
+        click.option(
             "--port",
             type=_Port(),
             metavar="PORT|auto",
@@ -181,7 +189,7 @@ def _shape(values: dict[str, Any], given: set[str]) -> Shape:
         primaries = 1
     if replicas is None:
         replicas = 0 if standalone else _REPLICAS_OF_A_GROUP if sentinels else _REPLICAS_OF_A_CLUSTER
-    return Shape(primaries, replicas, sentinels, values["port"], standalone)
+    return Shape(primaries, replicas, sentinels, values["port"], standalone, values["endpoint"])
 
 
 def _directives(context: click.Context) -> bytes:
@@ -221,8 +229,8 @@ def _placed(
     """
     before = remembered(directory)
     if before is not None:
-        compared = {"primaries", "replicas", "sentinels", "standalone", *(["port"] if wanted.port else [])}
-        return as_before(wanted, before.shape, given & compared)
+        compared = {"primaries", "replicas", "sentinels", "standalone", "endpoint"}
+        return as_before(wanted, before.shape, given & (compared | {"port"} if wanted.port else compared))
     if not wanted.port:
         from pyredis_cluster.cli.up.free_ports import first_free
 

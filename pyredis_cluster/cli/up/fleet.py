@@ -14,11 +14,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.member import UpNode
 from pyredis_cluster.cli.up.obstacles import Obstacle, unless_hindered
-from pyredis_cluster.cli.up.options import READY_S, NodePlan, UpOptions, node_config
+from pyredis_cluster.cli.up.options import DOWN_AFTER_MS, READY_S, NodePlan, UpOptions, node_config
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save, complain
 from pyredis_cluster.cli.up.sentinels import found_group
 from pyredis_cluster.cli.up.shape import UpError, write_privately
 from pyredis_cluster.deployment.control.operations import Operations
+from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.readiness import are_serving, states_of
@@ -56,6 +57,8 @@ class Fleet(Place[Any]):
         """Whether all nodes are starting together. They say nothing until all are ready."""
         self._reserved = contextlib.ExitStack()
         self.deployment = self._deployment_of(list(map(self._node_of, plans)))
+        if (shape := options.shape).endpoint:
+            self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, DOWN_AFTER_MS / 1000)
         self._operations = Operations(self.deployment)
         self._operations_under_way = 0
 
@@ -144,7 +147,8 @@ class Fleet(Place[Any]):
 
         A node that cannot save its data keeps running, and a message says so, unless `force` is set.
         """
-        self.is_stopped = self.deployment.has_ended = True
+        self.is_stopped = True
+        self.deployment.end()
         self.timeline.listeners.clear()
         self._end_all(signal_name, force)
 
@@ -163,6 +167,7 @@ class Fleet(Place[Any]):
             )
             if all(node.has_ended for node in deployment.nodes):
                 break
+        deployment.end()
         self._reserved.close()
         if isinstance(deployment, Clustered) and deployment.is_half_founded:
             for plan in self._plans:  # The next start may use other ports.

@@ -18,7 +18,7 @@ def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
     The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package
     do not take reserved ports. Raises UpError.
     """
-    count = len(shape.ports)
+    count = len(shape.all_ports)
     firsts = list(range(PORTS.start if at_random else _FIRST, PORTS.stop - count, _STEP))
     if at_random:
         random.shuffle(firsts)

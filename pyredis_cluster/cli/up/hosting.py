@@ -211,7 +211,7 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
     bus_ports: range | tuple[()] = ()
     if shape.is_cluster:
         bus_ports = range(ports[0] + BUS_PORT_OFFSET, ports[-1] + BUS_PORT_OFFSET + 1)
-    missing = taken(options.host, [*ports, *bus_ports])
+    missing = taken(options.host, [*shape.all_ports, *bus_ports])
     if missing:
         remedy = "`--port auto` finds free ports, `--port N` names others."
         if remembered(options.directory) is not None:

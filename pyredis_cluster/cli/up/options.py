@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 HIGHEST_PORT = 65535
 BUS_PORT_OFFSET = 10000
 MASTER_NAME = "mymaster"
+DOWN_AFTER_MS = 5000
+"""How long a primary may be silent before the sentinels or the endpoint replace it."""
 READY_S = 60.0
 """The timeout in seconds for all nodes to become ready. Callers add one second per node."""
 
@@ -199,6 +201,7 @@ def _similar(name: str) -> str:
         "replicas",
         "sentinels",
         "standalone",
+        "endpoint",
         "processes",
         "announce",
         "config",

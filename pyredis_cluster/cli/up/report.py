@@ -116,6 +116,9 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport], web: str = "") 
         "password": login.password or None,
         "nodes": data,
     }
+    if options.shape.endpoint:
+        result["url"] = url_of(host, options.shape.port, *login, tls=options.tls)
+        result["endpoint"] = f"{host}:{options.shape.port}"
     if options.tls:
         files = certificates_in(options.certificates)
         result["tls"] = {"ca": files.ca, "cert": files.client, "key": files.client_key}
@@ -138,6 +141,7 @@ def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints
         sentinels=sentinels,
         master_name=MASTER_NAME if sentinels else "",
         certificates=certificates_in(options.certificates) if options.tls else None,
+        endpoint=(options.host, options.shape.port) if options.shape.endpoint else None,
     )
 
 
@@ -200,6 +204,9 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
     lines = [line.rstrip() for line in _aligned(rows)]
     if hidden > 0:
         lines.append(f"  and {hidden} more")
+    if options.shape.endpoint:
+        target = "a running node" if options.shape.is_cluster else "the primary"
+        lines += ["", f"  The endpoint {host}:{options.shape.port} always leads to {target}."]
     sentinels = [name(each) for each in reports if each.role == SENTINEL]
     if sentinels:
         lines += ["", "  sentinels of " + MASTER_NAME, *[f"  {each}" for each in sentinels]]
@@ -222,6 +229,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
     """Lines with shell commands and Python expressions that connect to the nodes, for the user to copy."""
     host, shape = options.host, options.shape
     port = next((report.port for report in reports if report.role == PRIMARY), reports[0].port)
+    port = shape.port if shape.endpoint else port
     status_login = cli_login = py_login = ""
     if login.user:
         status_login = f" --user {_for_shell(login.user)}"

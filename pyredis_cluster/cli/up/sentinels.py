@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.up.login import SENTINELS, login_for
 from pyredis_cluster.cli.up.options import (
+    DOWN_AFTER_MS,
     MASTER_NAME,
     NodePlan,
     RefusedLineError,
@@ -32,7 +33,6 @@ from pyredis_cluster.sentinel.initial_config import known_lines
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_DOWN_AFTER_MS = 5000
 _FAILOVER_TIMEOUT_MS = 60_000
 _ID_COUNT = 16**40
 _MONITOR = ("sentinel", "monitor", MASTER_NAME)
@@ -68,7 +68,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
             quorum = len(sentinels) // 2 + 1
             lines = [
                 *known_lines(MASTER_NAME, options.host, ports[0], quorum, ports[1:], others, my_id),
-                f"sentinel down-after-milliseconds {MASTER_NAME} {_DOWN_AFTER_MS}",
+                f"sentinel down-after-milliseconds {MASTER_NAME} {DOWN_AFTER_MS}",
                 f"sentinel failover-timeout {MASTER_NAME} {_FAILOVER_TIMEOUT_MS}",
             ]
             write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))

@@ -7,9 +7,12 @@ import os
 from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from operator import itemgetter
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.server.storage.files import WRITE, rename
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.endpoint import OldConnections
 
 _FILE_NAME = "cluster.json"
 _ENCODING = "latin-1"
@@ -25,7 +28,7 @@ class Shape:
     """The number of nodes and the first port. These cannot change between starts with the same `--dir`.
 
     `replicas` is the number for each primary. With sentinels or `standalone` there is one primary, and it
-    does not run in cluster mode.
+    does not run in cluster mode. `endpoint` is the value of that option. An endpoint has the first port.
     """
 
     primaries: int
@@ -33,6 +36,7 @@ class Shape:
     sentinels: int
     port: int
     standalone: bool = False
+    endpoint: OldConnections | None = None
 
     @property
     def server_count(self) -> int:
@@ -42,7 +46,13 @@ class Shape:
     @property
     def ports(self) -> range:
         """The ports of all nodes, the primaries first and the sentinels last."""
-        return range(self.port, self.port + self.server_count + self.sentinels)
+        first = self.port + bool(self.endpoint)
+        return range(first, first + self.server_count + self.sentinels)
+
+    @property
+    def all_ports(self) -> range:
+        """The ports of the endpoint and of all nodes."""
+        return range(self.port, self.ports.stop)
 
     @property
     def is_cluster(self) -> bool:
@@ -91,7 +101,7 @@ def _from_json(found: Any) -> LastStart:
     primaries, replicas, sentinels, port = map(
         int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
     )
-    shape = Shape(primaries, replicas, sentinels, port, bool(found.get("standalone")))
+    shape = Shape(primaries, replicas, sentinels, port, bool(found.get("standalone")), found.get("endpoint"))
     options = dict(found.get("options", {}))
     if options:
         options["bind"] = tuple(options["bind"])
@@ -126,7 +136,8 @@ def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
     """
     for name in sorted(given):
         if getattr(shape, name) != getattr(before, name):
-            how = "without --standalone" if name == "standalone" else f"with --{name} {getattr(before, name)}"
+            value = getattr(before, name)
+            how = f"without --{name}" if value is None or value is False else f"with --{name} {value}"
             raise UpError(
                 f"The directory holds nodes that were started {how}: leave --{name} out, or give"
                 " another --dir."

@@ -194,7 +194,8 @@ def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
         return lambda session: session.id == number
     if option == b"TYPE":
         has_type = _type_filter(value)
-        return lambda session: has_type(session) and not _waits_in_fault(session)
+        # Sentinels send this in a failover, which a client may have asked for.
+        return lambda session: has_type(session) and not session.waits_in_fault
     if option == b"ADDR":
         return _address_filter(value)
     if option == b"LADDR":
@@ -205,11 +206,6 @@ def kill_filter(call: Call, option: bytes, value: bytes) -> ClientFilter:
             raise CommandError(b"ERR No such user '%b'" % value.partition(b"\0")[0])
         return lambda session: session.user is user
     raise SYNTAX_ERROR
-
-
-def _waits_in_fault(session: Session) -> bool:
-    """Whether a client waits for FAULT. It is spared when sentinels disconnect all clients in a failover."""
-    return session.blocked is not None and session.blocked.entry.command.name.lower().startswith("fault|")
 
 
 def _address_filter(address: bytes) -> ClientFilter:

@@ -55,6 +55,9 @@ WIRE <option> <value> [<option> <value>]...
       Connections of that kind, and of others that are named so.
     * PEER <address>
       Connections that this server makes to the one at that address.
+BLACKHOLE <milliseconds> [ID <client-id>]
+    Lose all packets of that client, or of this node and its ports, for so long;
+    with 0, until HEAL. Without ID, this connection is spared.
 NOTIFY <notification>
     Send a maintenance notification, and do nothing else. Notifications are:
     * MOVING <seconds> [<address>]

@@ -41,6 +41,8 @@ _BAD_AFTER = CommandError("ERR AFTER takes a number from 0")
 _BAD_PROBABILITY = CommandError("ERR PROBABILITY takes a number above 0, at most 1")
 _BAD_AMOUNT = CommandError("ERR an amount is a number above 0")
 _BAD_ADDRESS = CommandError("ERR an address is <host>:<port>")
+_BAD_DURATION = CommandError("ERR the duration is a whole number of milliseconds, or 0 for no end")
+_BAD_CLIENT = CommandError("ERR ID takes the number that CLIENT ID returns")
 _BAD_NUMBER = CommandError("ERR no such fault")
 
 _ACTIONS = {action.name.encode(): action for action in Action}
@@ -135,6 +137,27 @@ def fault_wire(call: Call, argv: list[bytes]) -> Reply:
     return faults.begin(
         faults.wire_fault(WireTrouble(wires=frozenset(kinds), **settings), call.session.connection)
     )
+
+
+@fault.command(
+    "FAULT BLACKHOLE",
+    arity=-3,
+    flags=FLAGS,
+    since=SINCE,
+    syntax="milliseconds [ID client-id]",
+    summary="Loses all packets of one client, or of the whole node.",
+)
+def fault_blackhole(call: Call, argv: list[bytes]) -> Reply:
+    """FAULT BLACKHOLE milliseconds [ID client-id]
+
+    Replies with the id of the fault, which ends after that time, or with 0 at FAULT HEAL. Without ID, it
+    spares the connection that asks. Raises an error if there is no such client.
+    """
+    if argv[3:] and (len(argv) != 5 or argv[3].upper() != b"ID"):
+        raise SYNTAX_ERROR
+    duration_ms = integer_between(argv[2], 0, _MOST, _BAD_DURATION)
+    client_id = integer_between(argv[4], 1, 2**63 - 1, _BAD_CLIENT) if argv[3:] else 0
+    return faults_of(call).black_hole(duration_ms, client_id, call.session.connection)
 
 
 def _amount(word: bytes) -> float:

@@ -10,6 +10,7 @@ from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.deployment.node import LocalNode, Member, driver_of, is_replica
 from pyredis_cluster.deployment.readiness import state_of, states_of
 from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.execution.maintenance.notifier import notifier_of
 from pyredis_cluster.execution.maintenance.replacement import (
     Schedule,
     begin_replacement,
@@ -151,12 +152,18 @@ async def replace_in_cluster(
     return new, closed
 
 
+def require_notifications(node: LocalNode) -> None:
+    """Raise CommandError unless the node sends maintenance notifications."""
+    notifier_of(driver_of(node).server_state)
+
+
 def _begin_replacement(node: LocalNode) -> tuple[str, str]:
     """Returns the id of the node, and that of its primary, or its own again."""
     myself = driver_of(node).core.state.myself
     if not myself.slot_owner.slot_count:
         raise _NO_SLOTS
-    begin_replacement(node.server.state)
+    if node.server.state.maintenance is not None:
+        begin_replacement(node.server.state)
     return myself.node_id, myself.slot_owner.node_id
 
 
@@ -185,9 +192,9 @@ async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
 
 def _begin_move(node: LocalNode) -> int:
     driver = driver_of(node)
-    assert driver.maintenance is not None
     slots = driver.core.state.myself.slot_bits()
-    node.server.work(driver.maintenance.begin_move, (slots,))
+    if driver.maintenance is not None:
+        node.server.work(driver.maintenance.begin_move, (slots,))
     return slots
 
 

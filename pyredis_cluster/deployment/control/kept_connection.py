@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.protocol.reply import NO_REPLY
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
-from pyredis_cluster.server.faults.network import FaultyNetwork
+from pyredis_cluster.server.faults.network import FaultyNetwork, faulty_connection_of
 from pyredis_cluster.server.net.network import CLIENT
 
 if TYPE_CHECKING:
@@ -33,8 +33,8 @@ class KeptConnection:
         connection = self._session.connection
         if self._session.is_closing or not isinstance(connection, ClientConnection):
             return
-        assert connection.transport is not None
-        faulty = connection.transport.get_extra_info("faulty_connection")
+        faulty = faulty_connection_of(connection)
+        assert faulty is not None
         faulty.change_owner(lambda lost: None)
         self._pending = list(self._session.pending)
         connection.leave_server()

@@ -61,6 +61,7 @@ class Operations:
 
     async def _start(self, port: int) -> None:
         await self._node(port, is_up=False).call(LocalNode.start)
+        await self._deployment.move_endpoint()
 
     async def _kill_and_start(self, port: int) -> None:
         await self._kill(port)
@@ -68,6 +69,7 @@ class Operations:
 
     async def _restart(self, port: int) -> None:
         await self._node(port, is_up=None).call(LocalNode.restart)
+        await self._deployment.move_endpoint()
 
     async def _pause(self, port: int, duration_ms: float) -> None:
         await self._node(port).call(LocalNode.pause, duration_ms / 1000)

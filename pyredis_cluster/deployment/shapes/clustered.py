@@ -154,9 +154,12 @@ class Clustered(Deployment[MemberT]):
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
         self._require_own("cannot be added or replaced, because it remembers the ports of the nodes")
+        if self.endpoint is None:
+            await node.call(membership.require_notifications)
         successor, closed = await membership.replace_in_cluster(node, self.nodes, self.add_node, schedule)
         self.nodes.remove(successor)
         self.nodes[self.nodes.index(node)] = successor
+        await self.move_endpoint()
         return successor, closed
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 
 from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.place import MemberT, Place
@@ -22,6 +22,10 @@ class Replicated(Deployment[MemberT]):
     ) -> None:
         super().__init__(place, [*servers, *sentinels])
         self._sentinels = list(sentinels)
+        self._silent_since_s: float | None = None
+        """Since when the holder of the endpoint has been down or paused."""
+        self._deposed: set[MemberT] = set()
+        """The servers that have missed a promotion, and must follow the new primary when they are back."""
 
     @property
     def servers(self) -> list[MemberT]:
@@ -37,6 +41,8 @@ class Replicated(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
+        self._silent_since_s = None
+        self._deposed.clear()
         are_replicas = await self._each(servers, _prepare)
         for wanted in (False, True):
             group = [node for node, role in zip(servers, are_replicas, strict=True) if role == wanted]
@@ -81,13 +87,59 @@ class Replicated(Deployment[MemberT]):
         return states[0].primary is None and is_ready(states)
 
     async def primary(self) -> MemberT:
-        """The running primary. Of two, the one that more sentinels name. Raises MissingError."""
+        """The running primary. Of two, the one that sentinels or endpoint name. Raises MissingError."""
         primaries = [node for node in self.servers if await node.look(is_replica) is False]
         if not primaries:
             raise MissingError("no primary is running")
         awake = [each for each in await states_of(self.sentinels) if not each.is_paused]
         ports = [each.port for state in awake for each in state.watched or ()]
-        return max(primaries, key=lambda node: ports.count(node.port))
+        holder = self.endpoint and self.endpoint.holder
+        return max(primaries, key=lambda node: (ports.count(node.port), node is holder))
+
+    async def _node_for_endpoint(self) -> MemberT | None:
+        """The primary. Without sentinels, this also does a provider's work, and replaces a silent one."""
+        endpoint = self.endpoint
+        assert endpoint is not None
+        if self.sentinels:
+            with contextlib.suppress(MissingError):
+                return await self.primary()
+            return None
+        states = {node: await node.look(state_of) for node in self.servers}
+        awake = {node: state for node, state in states.items() if state and not state.is_paused}
+        holder = endpoint.holder
+        if holder in states and holder not in awake:
+            return await self._replace_silent(awake, endpoint.now_s(), endpoint.down_after_s)
+        self._silent_since_s = None
+        primaries = [node for node in awake if awake[node].primary is None and node not in self._deposed]
+        if not primaries:
+            return None
+        primary = max(primaries, key=lambda node: (node is holder, awake[node].offset))
+        if holder is None:  # The last start with these files has ended before an old primary was back.
+            self._deposed = {node for node in awake if len(primaries) > 1 and node is not primary}
+        await self._bring_into_line(awake, primary)
+        return primary
+
+    async def _replace_silent(
+        self, awake: Mapping[MemberT, State], now_s: float, down_after_s: float
+    ) -> MemberT | None:
+        """Promote the server with the most data, once the primary has been silent for long enough."""
+        if self._silent_since_s is None:
+            self._silent_since_s = now_s
+        if not awake or now_s - self._silent_since_s < down_after_s:
+            return None
+        self._silent_since_s = None
+        new = max(awake, key=lambda node: awake[node].offset)
+        await new.call(_follow, "NO", "ONE")
+        self.place.timeline.add(f"{new.host}:{new.port}", "became_primary")
+        self._deposed = set(self.servers) - {new}
+        await self._bring_into_line(awake, new)
+        return new
+
+    async def _bring_into_line(self, awake: Iterable[MemberT], primary: MemberT) -> None:
+        for node in [each for each in awake if each in self._deposed]:
+            with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
+                await node.call(_follow, primary.host, primary.port)
+                self._deposed.remove(node)
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Start another replica of the primary. It may still be copying the data afterwards."""
@@ -138,6 +190,7 @@ class Replicated(Deployment[MemberT]):
             return await self.is_ready() and await self.primary() is not old
 
         await self._until(is_done, limit_s, "another server is the primary")
+        await self.move_endpoint()
 
     async def _hand_over(self, old: MemberT, limit_s: float) -> None:
         others = [node for node in self.running if node is not old]

@@ -8,10 +8,11 @@ from typing import Any, Final, Generic
 
 from pyredis_cluster.deployment.cluster.membership import replace_standalone
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
+from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.partitions import cut
 from pyredis_cluster.deployment.place import MemberT, Place
-from pyredis_cluster.deployment.readiness import State, are_caught_up, is_ready, states_of
+from pyredis_cluster.deployment.readiness import State, are_caught_up, is_ready, state_of, states_of
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.server.errors import StartError, UnsupportedError
@@ -29,9 +30,20 @@ class Deployment(Generic[MemberT]):
         self.place = place
         self.nodes = list(nodes)
         """All nodes, also those that are down."""
+        self.endpoint: Endpoint[MemberT] | None = None
+        """The owner may set it before the start."""
         self.has_ended = False
-        """Set by the owner when it ends the nodes."""
+        self.on_end: list[Callable[[], object]] = []
+        """The functions that `end` calls."""
         self._first_nodes = list(nodes)
+
+    def end(self) -> None:
+        """Called by the owner when it ends the nodes."""
+        self.has_ended = True
+        if self.endpoint is not None:
+            self.endpoint.stop_following()
+        for callback in self.on_end:
+            callback()
 
     @property
     def running(self) -> list[MemberT]:
@@ -56,8 +68,28 @@ class Deployment(Generic[MemberT]):
                 await self._each(self.nodes, LocalNode.forget)
             self.place.write_files()
             await launch()
+            await self.move_endpoint()
 
+        if self.endpoint is not None:
+            self.endpoint.stop_following()
         await self.place.supervise(start)
+        if self.endpoint is not None and not self.has_ended:
+            self.endpoint.follow(self._node_for_endpoint)
+
+    async def move_endpoint(self) -> None:
+        """Give the endpoint to the node that should have it now, without waiting for the next check."""
+        if self.endpoint is not None and not self.has_ended:
+            await self.endpoint.move(self._node_for_endpoint)
+
+    async def _node_for_endpoint(self) -> MemberT | None:
+        """The holder while it is awake, or else any node that serves clients."""
+        assert self.endpoint is not None
+        holder = self.endpoint.holder
+        for node in sorted(self.nodes, key=lambda each: each is not holder):
+            state = await node.look(state_of)
+            if state is not None and not state.is_paused and (node is holder or state.is_serving):
+                return node
+        return None
 
     async def _launch(self) -> None:
         await self._each(self.nodes, LocalNode.start)
@@ -86,6 +118,7 @@ class Deployment(Generic[MemberT]):
             from pyredis_cluster.deployment.surveying import obstacles_of
 
             raise TimeoutError(" ".join([f"{error}.", *await obstacles_of(self.nodes)])) from None
+        await self.move_endpoint()
 
     async def _wait_ready(self, limit_s: float) -> None:
         await until(self.is_ready, limit_s, "the nodes are ready")
@@ -149,6 +182,7 @@ class Deployment(Generic[MemberT]):
         """Make these the nodes of the deployment, and kill all others."""
         await self._each([node for node in self.running if node not in nodes], LocalNode.kill)
         self.nodes = list(nodes)
+        await self.move_endpoint()
 
     def _require_own(self, refusal: str) -> None:
         if self.place.is_kept:

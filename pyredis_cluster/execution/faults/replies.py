@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS, GATE_SILENCED
-from pyredis_cluster.execution.faults.wire import Address, address_text
+from pyredis_cluster.execution.faults.wire import Address, WireTrouble, address_text
 from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
@@ -20,6 +20,7 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.cluster import Cluster
+    from pyredis_cluster.execution.interfaces.connection import Connection
     from pyredis_cluster.execution.interfaces.control import Control
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
@@ -31,6 +32,11 @@ ALL_SLOTS = range(SLOT_COUNT)
 # disturbs the command FAULT.
 _ONLY_IF_NAMED = frozenset({"replconf", "psync", "sync"})
 _NEVER = "fault"
+_NO_SUCH_CLIENT = CommandError("ERR No such client")
+NO_TRUE_BLACK_HOLE = (
+    "A black hole drops packets only on Linux and in real time. Here it holds back all data, but connect() "
+    "succeeds, and neither keepalive nor TCP_USER_TIMEOUT of a client fires."
+)
 
 _TOPOLOGY_COMMANDS = frozenset(
     f"cluster|{name}" for name in ("slots", "shards", "nodes", "replicas", "slaves")
@@ -203,7 +209,7 @@ class Faults:
     """The faults of one server, numbered from 1 in the order in which they were created.
 
     `wire_fault` creates a network fault, which disturbs the server's connections. It takes a `WireTrouble`,
-    and optionally the `Connection` of the client that asks for it.
+    and optionally the `Connection` of the client that it names, or else of the one that asks for it.
     """
 
     def __init__(
@@ -214,6 +220,7 @@ class Faults:
         self._made = 0
         self.active: dict[int, Fault] = {}
         self._silenced: list[Session] = []
+        self._cutting_off: set[int] = set()
         self.drop_connections = drop_connections
         """Closes the connections of one kind, and returns their number."""
         self.control: Control | None = None
@@ -229,12 +236,37 @@ class Faults:
             self._server.observer.happened("fault_began", number=self._made, **_event_fields(fault))
         return self._made
 
+    def black_hole(self, duration_ms: float, client_id: int = 0, asking: Connection | None = None) -> int:
+        """Lose all packets of one client, or else of the whole server but for the connection `asking`.
+
+        A duration of 0 lasts until `heal`. Returns the number of the fault. Raises CommandError.
+        """
+        server = self._server
+        if client_id and client_id not in server.sessions:
+            raise _NO_SUCH_CLIENT
+        trouble = WireTrouble(blocks_in=True, blocks_out=True, drops_packets=True, client_id=client_id)
+        fault = self.wire_fault(trouble, server.sessions[client_id].connection if client_id else asking)
+        if not fault.describe()[b"drops-packets"]:
+            server.host.log.warning(NO_TRUE_BLACK_HOLE)
+        number = self.begin(fault)
+        if not client_id:
+            self._cutting_off.add(number)
+        if duration_ms:
+            server.host.call_later(duration_ms, self.heal, number)
+        return number
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether the whole server is in a black hole."""
+        return bool(self._cutting_off)
+
     def heal(self, number: int) -> bool:
         """End a fault. Returns whether there was one with this number."""
         fault = self.active.pop(number, None)
         if fault is None:
             return False
         fault.end()
+        self._cutting_off.discard(number)
         self._update_gate()
         if self._server.observer is not None:
             self._server.observer.happened("fault_ended", number=number)

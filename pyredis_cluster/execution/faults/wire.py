@@ -7,6 +7,8 @@ from typing import Literal
 
 Address = tuple[str, int]
 
+_NUMBERS = ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes", "drop_probability", "client_id")
+
 
 def address_text(address: Address) -> str:
     """The address as `host:port`, which is the format of the command FAULT."""
@@ -29,6 +31,9 @@ class WireTrouble:
     all data from it.
 
     `drop_probability` is the probability that the connection is closed whenever data passes.
+
+    With `drops_packets`, the kernel acknowledges nothing, also not new connections. With `client_id`, the
+    fault only applies to the connection of that client.
     """
 
     wires: frozenset[str] = frozenset()
@@ -41,6 +46,8 @@ class WireTrouble:
     held_bytes: int = 0
     only: Literal["in", "out", ""] = ""
     drop_probability: float = 0.0
+    drops_packets: bool = False
+    client_id: int = 0
 
     def describe(self) -> dict[bytes, bytes | int | float]:
         """The fields of FAULT LIST for this fault."""
@@ -54,7 +61,7 @@ class WireTrouble:
             fields[b"blocks"] = b"both" if both else b"in" if self.blocks_in else b"out"
         if self.only:
             fields[b"only"] = self.only.encode()
-        for name in ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes", "drop_probability"):
+        for name in _NUMBERS:
             value = getattr(self, name)
             if value:
                 fields[name.replace("_", "-").encode()] = value

@@ -2,27 +2,34 @@
 
 from __future__ import annotations
 
+import math
 import textwrap
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from pyredis_cluster.deployment.events.request_texts import counted
-from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
-from pyredis_cluster.finders.fault_runs.points import (
+from pyredis_cluster.execution.faults.replies import NO_TRUE_BLACK_HOLE
+from pyredis_cluster.finders.fault_runs.kinds import (
     KINDS,
-    Moment,
-    Point,
-    Sent,
+    OUTAGE_S,
+    SILENT,
+    SLOW,
+    Fault,
     checked_kinds,
-    points_of,
-    sample,
+    need_lines,
+    unmet_needs,
 )
+from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
+from pyredis_cluster.finders.fault_runs.points import Moment, Point, Sent, points_of, sample
+from pyredis_cluster.server.faults.packets import CAN_DROP
 
 BUDGET: Final = 100
 _LEAST_LIMIT_S: Final = 30.0
 _MOST_EQUAL: Final = 5
+_MOST_ENDLESS: Final = 3
+"""A kind beyond `KINDS` is given up after so many runs without end, each of which takes the whole limit."""
 _UNREPEATABLE: Final = (
     "It also fails when it is repeated without a fault, so the runs with faults say nothing. "
     "Does it keep state outside of Redis and its fixtures?"
@@ -34,13 +41,15 @@ class Choice:
     """The user's options: try at most `budget` points with faults of these `kinds`, sampled with `seed`.
 
     A run with a fault is aborted after `timeout_s`. The default is 30 s plus five times the duration of the
-    run without a fault. Raises ValueError for a bad option.
+    run without a fault. An outage lasts `outage_s`, which is added to that limit. Raises ValueError for a bad
+    option.
     """
 
     kinds: Sequence[str] = KINDS
     budget: int = BUDGET
     seed: int = 0
     timeout_s: float | None = None
+    outage_s: float = OUTAGE_S
 
     def __post_init__(self) -> None:
         self.kinds = checked_kinds(self.kinds)
@@ -50,6 +59,13 @@ class Choice:
             isinstance(self.timeout_s, int | float) and self.timeout_s > 0
         ):
             raise ValueError(f"timeout_s {self.timeout_s!r}: it is a number above 0")
+        if not (isinstance(self.outage_s, int | float) and 0 < self.outage_s < math.inf):
+            raise ValueError(f"outage_s {self.outage_s!r}: it is a number of seconds above 0")
+
+    @property
+    def has_slow_kinds(self) -> bool:
+        """Whether some of the kinds are tried only once for each line of the test."""
+        return any(fault.kind in self.kinds for fault in SLOW)
 
 
 class Campaign:
@@ -65,14 +81,31 @@ class Campaign:
         self._repeats = _repeats_in(undisturbed.requests)
         points = list(points_of(undisturbed.requests, choice.kinds))
         self.point_count = len(points)
+        self.possible_kinds = sorted({point.fault.kind for point, _ in points})
         self.plan = sample(points, choice.budget, choice.seed)
         self.limit_s = choice.timeout_s or _LEAST_LIMIT_S + 5 * duration_s
         self._failures: dict[Verdict, dict[object, list[tuple[str, Run]]]] = {each: {} for each in Verdict}
         self.failed_count = 0
         """The number of runs with a failure that is not allowed."""
         self._obstacles: Counter[str] = Counter()
+        self._endless: Counter[str] = Counter()
+        self._left_out: Counter[str] = Counter()
         self._allowed_count = 0
         self._repetition: Failure | None = None
+
+    def limit_for(self, point: Point | None) -> float:
+        """The seconds after which the run of a point is aborted."""
+        waits = point is not None and point.fault in (Fault.OUTAGE, Fault.LATE_REPLY)
+        return self.limit_s + self._choice.outage_s * waits
+
+    def next_points(self) -> Iterator[Point]:
+        """Yield the points of `plan`, except those of kinds that were given up."""
+        for point in self.plan:
+            kind = point.fault.kind
+            if kind in KINDS or self._endless[kind] < _MOST_ENDLESS:
+                yield point
+            else:
+                self._left_out[kind] += 1
 
     def next_runs(self) -> Iterator[Point | None]:
         """Yield the point for each remaining run.
@@ -80,7 +113,7 @@ class Campaign:
         If a run has failed, the last item is None: a control run without a fault. If that fails, too, the
         test cannot be repeated, and the other failures prove nothing.
         """
-        yield from self.plan
+        yield from self.next_points()
         if self.failed_count:
             yield None
 
@@ -95,7 +128,8 @@ class Campaign:
             self._allowed_count += 1
         elif run.failure is not None:
             self.failed_count += 1
-            equal = self._failures[run.failure.verdict].setdefault(run.failure.likeness, [])
+            self._endless[run.point.fault.kind] += run.failure.verdict is Verdict.NO_END
+            equal = self._failures[run.failure.verdict].setdefault(run.likeness, [])
             equal.append((self._condition(run), run))
         run.requests = []
 
@@ -107,7 +141,7 @@ class Campaign:
     @property
     def tried_count(self) -> int:
         """The number of runs in which the planned fault was really injected."""
-        return len(self.plan) - self._obstacles.total()
+        return len(self.plan) - self._obstacles.total() - self._left_out.total()
 
     def summary(self) -> str:
         """One line with the numbers of points that were tried, have failed, and were not reached."""
@@ -119,19 +153,61 @@ class Campaign:
         if self._allowed_count:
             parts.append(f"{self._allowed_count} ended with an allowed error")
         parts += [f"{count} not reached, because {reason}" for reason, count in self._obstacles.items()]
+        parts += [
+            f"{count} of {kind} left out after {_MOST_ENDLESS} runs without end"
+            for kind, count in self._left_out.items()
+        ]
         return "; ".join(parts)
 
-    def report(self, replay: Callable[[Point], str]) -> str:
-        """Describe each distinct failure, then add the summary.
+    def notes(self, *, for_run: bool = False) -> list[str]:
+        """Lines that name the kinds which could not apply, with the option of `run` or of Python for each."""
+        return notes_on(self._choice.kinds, self.possible_kinds, for_run=for_run)
+
+    def as_json(self) -> dict[str, Any]:
+        """The results, for `json.dumps`."""
+        failed = [each for groups in self._failures.values() for equal in groups.values() for each in equal]
+        return {
+            "points": self.point_count,
+            "tried": self.tried_count,
+            "failed": [str(run.point) for _, run in failed],
+            "failures": [_as_json(condition, run) for condition, run in failed],
+            "not_reached": self._obstacles,
+            "left_out": self._left_out,
+            "not_applicable": [kind for kind in self._choice.kinds if kind not in self.possible_kinds],
+            "is_repeatable": self._repetition is None,
+        }
+
+    def report(self, replay: Callable[[Point], str], notes: Sequence[str] = ()) -> str:
+        """Describe each distinct failure, then add the lines `notes` and the summary.
 
         `replay` returns the instruction with which the user repeats the run of a point.
         """
         if self._repetition is not None:
             return "\n".join([_UNREPEATABLE, *_described(self._repetition)])
         if not self.point_count:
-            return f"There is no request at which any of these can happen: {', '.join(self._choice.kinds)}."
+            kinds = ", ".join(self._choice.kinds)
+            return "\n".join([f"There is no request at which any of these can happen: {kinds}.", *notes])
         groups = [equal for verdict in Verdict for equal in self._failures[verdict].values()]
-        return "\n\n".join([*("\n".join(_lines(equal, replay)) for equal in groups), self.summary()])
+        blocks = ["\n".join(_lines(equal, replay)) for equal in groups]
+        return "\n\n".join(filter(None, [*blocks, "\n".join(notes), self.summary()]))
+
+
+def notes_on(chosen: Collection[str], possible: Collection[str], *, for_run: bool) -> list[str]:
+    """Lines on the `chosen` kinds that were not `possible` at any request, or are weaker on this system."""
+    is_weaker = not CAN_DROP and any(fault.kind in possible for fault in SILENT)
+    return need_lines(unmet_needs(chosen, possible), for_run=for_run) + [NO_TRUE_BLACK_HOLE] * is_weaker
+
+
+def _as_json(condition: str, run: Run) -> dict[str, Any]:
+    assert run.failure is not None
+    return {
+        "point": str(run.point),
+        "condition": condition,
+        "verdict": run.failure.verdict.name.lower(),
+        "text": run.failure.text,
+        "waiters": [{"request": each.request, "came_back": not each.missing} for each in run.waiters],
+        "story": run.story,
+    }
 
 
 def _repeats_in(requests: Sequence[Sent]) -> dict[Moment, int]:
@@ -150,7 +226,7 @@ def condition_of(run: Run) -> str:
     if run.hit is None:
         return f"although the fault {run.point} has not happened"
     request = f"request {run.hit.number}, `{run.hit.text}`{f' ({run.line})' if run.line else ''},"
-    return "when " + run.point.fault.value.format(request).removesuffix(",")
+    return "when " + run.point.fault.value.format(request, when=run.when.value).removesuffix(",")
 
 
 def _lines(equal: list[tuple[str, Run]], replay: Callable[[Point], str]) -> Iterator[str]:
@@ -160,6 +236,7 @@ def _lines(equal: list[tuple[str, Run]], replay: Callable[[Point], str]) -> Iter
     assert run.point is not None
     yield f"fails {condition}"
     yield from _described(run.failure)
+    yield from (f"  {waiter}" for waiter in run.waiters[:_MOST_EQUAL])
     if run.story:
         yield "  story:"
         yield from (f"  {line}" for line in run.story)

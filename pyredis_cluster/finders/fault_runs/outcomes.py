@@ -10,7 +10,9 @@ from enum import Enum
 from typing import Final
 
 from pyredis_cluster.finders.callers import CLIENT_LIBRARIES, line_of
+from pyredis_cluster.finders.fault_runs.kinds import When
 from pyredis_cluster.finders.fault_runs.points import Point, Sent
+from pyredis_cluster.finders.fault_runs.waiters import Waiter
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 """The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
@@ -56,6 +58,7 @@ class Run:
     `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the
     fault was not injected, `hit` is None, and `obstacle` may give the reason. `story` has the servers' events
     as lines. `failure` is None if the test passed; `is_allowed` is true if the user accepts that failure.
+    `when` is the moment at which the fault struck, and `waiters` are the clients that only waited then.
     """
 
     point: Point | None
@@ -66,6 +69,13 @@ class Run:
     story: list[str] = field(default_factory=list)
     failure: Failure | None = None
     is_allowed: bool = False
+    when: When = When.BEFORE
+    waiters: list[Waiter] = field(default_factory=list)
+
+    @property
+    def likeness(self) -> object:
+        """The key by which the report groups failed runs. Those in which a client stays away stand apart."""
+        return self.failure and self.failure.likeness, any(each.missing for each in self.waiters)
 
     def fail_with(self, error: BaseException, allowed: AllowedErrors) -> None:
         """Record the exception that ended the run, and whether `allowed` accepts it."""

@@ -7,33 +7,12 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from enum import Enum
 from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import shape_of
+from pyredis_cluster.finders.fault_runs.kinds import AT_ANY_TIME, KINDS, SLOW, Fault, When
 
-
-class Fault(Enum):
-    """The faults that can be injected. The value is the text for reports, with `{}` for the request."""
-
-    LOST_REQUEST = "{} is lost before it runs"
-    LOST_REPLY = "the reply to {} is lost"
-    LOST_WRITE = "{} is acknowledged, but the primary dies before a replica has it"
-    KILL = "the primary dies just before {} and is replaced"
-    FAILOVER = "a planned failover comes just before {}"
-    RESHARD_HALF = "the slot of {} is half-way to another node"
-    RESHARD_MOVED = "the slot of {} has just moved"
-    STALE_READ = "{} is answered by a replica that is behind"
-
-    @property
-    def kind(self) -> str:
-        """The name of the fault in options. Both resharding faults have the name `reshard`."""
-        return "reshard" if self.name.startswith("RESHARD") else self.name.lower()
-
-
-KINDS: Final = tuple(dict.fromkeys(fault.kind for fault in Fault))
-
-_POINT: Final = re.compile(r"(\w+):([\w.-]+):([1-9]\d*)(?::([\w.-]+):([1-9]\d*))?", re.ASCII)
+_POINT: Final = re.compile(r"(\w+):([\w.-]+):([1-9]\d*)(?::([\w.-]+):([1-9]\d*)|:(after|waiting))?", re.ASCII)
 
 
 class Moment(NamedTuple):
@@ -54,8 +33,8 @@ class Sent:
     """A request that the application has sent.
 
     `number` is its position in the run, from 1, and `text` its form in reports. `digest` is a hash of its
-    words. `faults` are the faults that are possible at it. `has_written` is only set in a run without a
-    fault.
+    words. `faults` are the faults that are possible at it, whatever the other requests are. `connection`
+    tells the connections of one run apart. The fields after that are only set in a run without a fault.
     """
 
     number: int
@@ -65,6 +44,16 @@ class Sent:
     keys: Sequence[bytes]
     faults: Collection[Fault]
     has_written: bool = False
+    connection: object = None
+    line: str = ""
+    """The place in the user's code that has sent it, if that is known."""
+    ending: When | None = None
+    """`WAITING` if the client waits afterwards, `AFTER` if it has its reply, and None within MULTI."""
+
+    @property
+    def shape(self) -> tuple[str, ...]:
+        """The command, and the pattern of its first key, such as `cart:*`."""
+        return self.moment.command, *map(shape_of, self.keys[:1])
 
 
 class Point(NamedTuple):
@@ -73,54 +62,108 @@ class Point(NamedTuple):
     fault: Fault
     at: Moment
     since: Moment | None = None
+    when: When = When.BEFORE
 
     def __str__(self) -> str:
-        return ":".join(map(str, filter(None, [self.fault.name.lower(), self.at, self.since])))
+        when = self.when is not When.BEFORE and self.when.name.lower()
+        return ":".join(map(str, filter(None, [self.fault.name.lower(), self.at, self.since, when])))
 
 
 def parse_point(text: str) -> Point:
     """Parse a point as reports print it, such as `lost_reply:incr:2`. Raises ValueError."""
     found = _POINT.fullmatch(text.lower())
     fault = Fault.__members__.get(found[1].upper()) if found else None
-    if found is None or fault is None or bool(found[4]) != (fault is Fault.STALE_READ):
+    if (
+        found is None
+        or fault is None
+        or bool(found[4]) != (fault is Fault.STALE_READ)
+        or (found[6] and fault not in AT_ANY_TIME)
+    ):
         raise ValueError(f"{text!r} is not a point from a report, such as lost_reply:incr:2")
-    return Point(
-        fault, Moment(found[2], int(found[3])), Moment(found[4], int(found[5])) if found[4] else None
-    )
+    since = Moment(found[4], int(found[5])) if found[4] else None
+    return Point(fault, Moment(found[2], int(found[3])), since, When[(found[6] or "before").upper()])
 
 
-def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
-    """Validate the names of faults. No names means all of them. Raises ValueError for an unknown name."""
-    kinds = tuple(kinds)
-    for kind in kinds:
-        if kind not in KINDS:
-            raise ValueError(f"there is no kind of fault {kind!r}, but {', '.join(KINDS)}")
-    return kinds or KINDS
+def points_of(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
+    """Yield each point with its request, given the requests of a run without a fault.
+
+    A slow fault is only listed at the first of all requests that are alike.
+    """
+    seen = set()
+    for point, sent, previous in _all_points(list(requests), kinds):
+        likeness = point.fault, point.when, _likeness(point, sent, previous)
+        if point.fault not in SLOW or likeness not in seen:
+            seen.add(likeness)
+            yield point, sent
 
 
-def points_of(requests: Iterable[Sent], kinds: Collection[str]) -> Iterator[tuple[Point, Sent]]:
-    """Yield each possible point with its request, given the requests of a run without a fault.
+def _likeness(point: Point, sent: Sent, previous: Sent | None) -> object:
+    if point.when is When.AFTER:
+        return sent.connection  # What an idle client does is the same after each request.
+    if sent.line:
+        return sent.line, sent.moment.command
+    # Without lines, the SET after a GET must not be taken for the SET that has prepared the test.
+    return sent.shape, point.fault is Fault.RACE and previous and previous.shape
 
-    A lost write needs a request that wrote. A stale read needs an earlier write to one of its keys.
+
+def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[Point, Sent, Sent | None]]:
+    """Yield each possible point with its request, and the request before that on the same connection.
+
+    A lost write needs a request that wrote, and a stale read an earlier write to one of its keys. Replies
+    about unchanged keys keep their order, so only the first of them can have another.
     """
     writes: dict[bytes, Sent] = {}
+    latest: dict[object, Sent] = {}
+    ordered: dict[tuple[bytes, ...], int] = {}
+    racing = _racing(requests) if Fault.RACE.kind in kinds else ()
     for sent in requests:
+        earlier = [writes[key] for key in sent.keys if key in writes]
+        written = max(earlier, key=lambda each: each.number, default=None)
+        is_possible = {
+            Fault.LOST_WRITE: sent.has_written,
+            Fault.STALE_READ: written is not None,
+            Fault.RACE: sent.number in racing,
+            Fault.REORDERED: ordered.get(tuple(sent.keys), 0) <= (written.number if written else 0),
+        }
         for fault in sent.faults:
-            if fault.kind not in kinds or (fault is Fault.LOST_WRITE and not sent.has_written):
-                continue
-            if fault is not Fault.STALE_READ:
-                yield Point(fault, sent.moment), sent
-            elif earlier := [writes[key] for key in sent.keys if key in writes]:
-                yield Point(fault, sent.moment, max(earlier, key=lambda each: each.number).moment), sent
+            if fault.kind in kinds and is_possible.get(fault, True):
+                since = written.moment if written and fault is Fault.STALE_READ else None
+                for when in _times(fault, sent, is_last=sent is requests[-1]):
+                    yield Point(fault, sent.moment, since, when), sent, latest.get(sent.connection)
+        latest[sent.connection] = sent
         if sent.has_written:
             writes.update(dict.fromkeys(sent.keys, sent))
+        if Fault.REORDERED in sent.faults:
+            ordered[tuple(sent.keys)] = sent.number
+
+
+def _times(fault: Fault, sent: Sent, *, is_last: bool) -> Iterator[When]:
+    yield When.BEFORE
+    if fault in AT_ANY_TIME and sent.ending is not None and not (is_last and sent.ending is When.AFTER):
+        yield sent.ending
+
+
+def _racing(requests: Sequence[Sent]) -> set[int]:
+    """The numbers of the requests whose key another connection uses later, if one of the two has written."""
+    users: dict[bytes, set[object]] = {}
+    writers: dict[bytes, set[object]] = {}
+    racing = set()
+    for sent in reversed(requests):
+        for key in sent.keys if sent.ending is not None else ():
+            later = (users if sent.has_written else writers).get(key, ())
+            if any(each != sent.connection for each in later):
+                racing.add(sent.number)
+            users.setdefault(key, set()).add(sent.connection)
+            if sent.has_written:
+                writers.setdefault(key, set()).add(sent.connection)
+    return racing
 
 
 def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list[Point]:
     """Choose at most `budget` points, and keep their order. The same seed gives the same sample.
 
     Each combination of fault, command and key pattern (`cart:*`) is chosen once before any is chosen twice.
-    So the requests of a long loop do not crowd out the others.
+    So the requests of a long loop do not crowd out the others. Clients that wait are few, and come first.
     """
     places = list(range(len(points)))
     random.Random(seed).shuffle(places)
@@ -128,7 +171,7 @@ def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list
     ranks = {}
     for place in places:
         point, sent = points[place]
-        combination = point.fault, point.at.command, *map(shape_of, sent.keys[:1])
+        combination = point.fault, point.when, sent.shape
         taken[combination] += 1
-        ranks[place] = taken[combination]
+        ranks[place] = taken[combination], point.when is not When.WAITING
     return [points[place][0] for place in sorted(sorted(places, key=ranks.__getitem__)[:budget])]

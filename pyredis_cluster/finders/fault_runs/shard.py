@@ -1,8 +1,9 @@
-"""Causes the faults that involve several nodes: kills, failovers, replication lag and slot migrations."""
+"""The steps of faults that concern whole nodes: kills, failovers, replication lag and slot migrations."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,15 +14,17 @@ from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.node import driver_of
 from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.finders.fault_runs.points import Fault
+from pyredis_cluster.finders.fault_runs.kinds import Fault
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.server.errors import MissingError
+from pyredis_cluster.server.errors import MissingError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.readiness import State
     from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.session import Session
 
 _STEP_S: Final = 0.1
 _MOST_STEPS: Final = 3000
@@ -64,14 +67,23 @@ class Shard:
         if self.node.server.replication_roles.primary is not None:
             return
         primary_count = len(self._primaries())
-        if self._replicas and (primary_count >= _LEAST_VOTERS or self._sentinels()):
-            yield from (Fault.LOST_WRITE, Fault.KILL)
+        is_watched = not self._is_cluster and bool(self._sentinels() or self.deployment.endpoint)
+        is_replaced = bool(self._replicas) and (primary_count >= _LEAST_VOTERS or is_watched)
+        if is_replaced:
+            yield from (Fault.LOST_WRITE, Fault.KILL, Fault.DEAD, Fault.FROZEN)
         elif not self._replicas and not self._is_cluster and self.node.server.config.flag("appendonly"):
             yield Fault.KILL
-        if self._replicas and (self._is_cluster or self._sentinels()):
+        if self._replicas and (self._is_cluster or is_watched):
             yield Fault.FAILOVER
         if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
             yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
+
+    def leaves_behind(self, session: Session) -> bool:
+        """Whether a client would stay on this node if the endpoint moved. Sentinels close all clients."""
+        endpoint = self.deployment.endpoint
+        if endpoint is None or self._is_cluster or self._sentinels() or not self._replicas:
+            return False
+        return endpoint.old_connections == "keep" and session.local_address.endswith(f":{endpoint.port}")
 
     def _owns(self, slot: int) -> bool:
         state = driver_of(self.node).core.state
@@ -104,10 +116,23 @@ class Shard:
         """Whether `node` is a replica whose replication is paused."""
         return bool(self._holds) and node in self._replicas
 
-    async def replace_primary(self) -> None:
-        """Kill the node, wait for the failover, and start it again as a replica. Held writes are lost."""
+    def expire_until(self, when_ms: int) -> None:
+        """Let all keys expire that would have by that time, but leave the clock, which clients compare."""
+
+        def expire(server: ServerState) -> None:
+            for db in server.keyspace.databases:
+                for key in [key for key, due_ms in db.expires.items() if due_ms <= when_ms]:
+                    db.expire(key)
+                    server.settle_alone()
+
+        for node in self._running():
+            if not node.is_replica:
+                node.server.work(expire, (node.server.state,))
+
+    async def replace_primary(self, kill: Callable[[], object]) -> None:
+        """End the node by calling `kill`, and wait for the failover. Held writes are lost."""
         node_id = driver_of(self.node).my_id if self._is_cluster else ""
-        self.node.kill()
+        kill()
         for faults, _ in self._holds:
             faults.drop_connections("replication")
         self.release_replication()
@@ -115,17 +140,45 @@ class Shard:
             await self._skip_node_timeout(node_id)
         if self._replicas:
             await self._until(self._has_failed_over)
-        await self.node.start()
+
+    async def bring_back(self) -> None:
+        """After `replace_primary`, start the node again, as a replica if another has taken over."""
+        await self.start_again([self.node])
         if self._replicas and not self._is_cluster:
             self._demote()
-        await self._until(self._is_whole)
+        await self.until_whole()
 
-    def _demote(self) -> None:
+    async def start_again(self, nodes: Sequence[LocalNode]) -> None:
+        """Start those of these nodes that are down."""
+        for node in nodes:
+            self._require_running()
+            if not node.is_up:
+                await node.start()
+
+    @contextlib.contextmanager
+    def loading(self) -> Iterator[None]:
+        """A context in which all primaries reply with LOADING, as if they had much data to read."""
+        with contextlib.ExitStack() as stack:
+            for node in self._running():
+                if not (node.is_replica or node.server.config.is_sentinel):
+                    stack.enter_context(node.server.loading.prolonged())
+            yield
+
+    def _demote(self, *, closes_clients: bool = True) -> None:
         """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
         successor = next(each for each in self._replicas if not each.server.replication_roles.primary)
         self.node.run("REPLICAOF", successor.host, successor.port)
-        for kind in ("normal", "pubsub"):
+        for kind in ("normal", "pubsub") if closes_clients else ():
             self.node.run("CLIENT", "KILL", "TYPE", kind)
+
+    async def switch_endpoint(self, *, closes_clients: bool = False) -> None:
+        """Let a replica take over from the node and get the endpoint, as in a provider's maintenance."""
+        successor, *others = self._replicas
+        successor.run("REPLICAOF", "NO", "ONE")
+        for other in others:
+            other.run("REPLICAOF", successor.host, successor.port)
+        self._demote(closes_clients=closes_clients)
+        await self.until_whole()
 
     async def _skip_node_timeout(self, node_id: str) -> None:
         """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
@@ -139,17 +192,19 @@ class Shard:
             known.ping_sent_ms = died_ms
 
     async def fail_over(self) -> None:
-        """Let a replica take over from the node, with CLUSTER FAILOVER or SENTINEL FAILOVER."""
+        """Let a replica take over from the node, with CLUSTER FAILOVER, SENTINEL FAILOVER or the endpoint."""
         if self._is_cluster:
             self._replicas[0].run("CLUSTER", "FAILOVER")
             await self._until(lambda: driver_of(self.node).is_replica)
+        elif not self._sentinels():
+            await self.switch_endpoint(closes_clients=True)
         else:
             sentinel = self._sentinels()[0]
             assert sentinel.server.sentinel is not None
             sentinel.run("SENTINEL", "FAILOVER", next(iter(sentinel.server.sentinel.core.state.masters)))
             await self._until(self._has_failed_over)
             self._demote()
-        await self._until(self._is_whole)
+        await self.until_whole()
 
     async def begin_migration(self, slot: int, key: bytes) -> MigrationSteps[LocalNode]:
         """Open a slot of the node for migration to the next primary, and move only `key`."""
@@ -168,16 +223,20 @@ class Shard:
         await self._until(lambda: is_ready(_states(self._running())))
 
     def _has_failed_over(self) -> bool:
-        """Whether the cluster is ready again, or all sentinels name a promoted replica as the primary."""
+        """Whether the cluster is ready again, or the endpoint and all sentinels name a promoted replica."""
         if self._is_cluster:
             return is_ready(_states(self._running()))
         ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
         sentinels = [each.server.sentinel for each in self._sentinels() if each.server.sentinel]
         masters = [master for each in sentinels for master in each.core.state.masters.values()]
-        return all(master.address.port in ports for master in masters)
+        holder = self.deployment.endpoint and self.deployment.endpoint.holder
+        return all(each.address.port in ports for each in masters) and (not holder or holder.port in ports)
+
+    async def until_whole(self) -> None:
+        """Wait until all replicas are in sync again, and clients are told the present roles."""
+        await self._until(self._is_whole)
 
     def _is_whole(self) -> bool:
-        """Whether all replicas are in sync again, and clients are told the present roles."""
         nodes = self._running()
         if not self._is_cluster:
             return is_ready(_states([each for each in nodes if each.server.sentinel is None]))
@@ -193,16 +252,31 @@ class Shard:
             )
         )
 
+    def _require_running(self) -> None:
+        if self.deployment.has_ended or self.node not in self.deployment.nodes:
+            raise MissingError("the servers have ended")
+
     async def _until(self, holds: Callable[[], bool]) -> None:
         """Advance the servers' clock in small steps until `holds` returns true."""
         for _ in range(_MOST_STEPS):
-            if self.deployment.has_ended or self.node not in self.deployment.nodes:
-                raise MissingError("the servers have ended")
+            self._require_running()
+            await self.deployment.move_endpoint()
             if holds():
                 return
             await self._clock.advance(_STEP_S)
             await asyncio.sleep(0)
         raise TimeoutError("the nodes did not get ready")
+
+
+def kill_with_data_kept(node: LocalNode) -> None:
+    """Kill a node so that it starts again with all its data, as one with an AOF does. Raises StateError."""
+    server = node.server
+    if not server.config.is_sentinel:
+        if server.background.is_saving:
+            server.background.cancel()
+        if not server.persistence.save():
+            raise StateError(f"the server on {node.address} cannot save its data")
+    node.kill()
 
 
 def _is_suspected(known: KnownNode) -> bool:

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+import contextlib
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.server.faults.network import faulty_connection_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
@@ -29,6 +32,16 @@ class Traffic:
         self._resumed = self._resumed or asyncio.Event()
         self._stopped(self._resumed)
 
+    @contextlib.contextmanager
+    def servers_away(self) -> Iterator[None]:
+        """A context in which requests are not held, but `stopped` is told that the servers are of no use."""
+        back = asyncio.Event()
+        self._stopped(back)
+        try:
+            yield
+        finally:
+            back.set()
+
     def holds(self, session: Session, argv: Request) -> bool:
         """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
         if (self._resumed is None and session is not self.suspended) or argv[0].lower() in _OF_SERVERS:
@@ -40,15 +53,17 @@ class Traffic:
     def release(self, session: Session) -> None:
         """Dispatch the held requests of one client again. They pass the interceptor, which may hold them."""
         self._held.remove(session)
-        if not session.is_closing:
+        connection = faulty_connection_of(session.connection)  # It is closing if its server has just ended.
+        if not session.is_closing and connection is not None and not connection.is_closing():
             session.release()
             session.server.update_time()
             session.server.flush_outboxes()
 
     def resume(self) -> None:
-        """Stop holding requests, and dispatch the held ones."""
+        """Stop holding requests, and dispatch the held ones, except those of `suspended`."""
         resumed, self._resumed = self._resumed, None
         if resumed is not None:
             resumed.set()
         for session in self._held.copy():
-            self.release(session)
+            if session is not self.suspended:
+                self.release(session)

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from pyredis_cluster.server.faults.packets import drop_packets
 from pyredis_cluster.server.net.network import send
 
 if TYPE_CHECKING:
@@ -142,15 +143,23 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._is_told = False
         self._is_paused = False
         self._is_read = True
+        self._drops_packets = False
 
     def update(self, troubles: list[WireTrouble]) -> None:
         """Set the active faults of this connection."""
         self._troubles = troubles
+        if self._drops_packets != any(trouble.drops_packets for trouble in troubles):
+            self._drops_packets = not self._drops_packets
+            self._update_socket()
         inward = [trouble for trouble in troubles if trouble.only != "out"]
         outward = [trouble for trouble in troubles if trouble.only != "in"]
         self._in.set(inward, is_blocked=any(trouble.blocks_in for trouble in troubles))
         self._out.set(outward, is_blocked=any(trouble.blocks_out for trouble in troubles))
         self._update_reading()
+
+    def _update_socket(self) -> None:
+        if self._real is not None and not self._is_lost:
+            drop_packets(self._real.get_extra_info("socket"), self._drops_packets)
 
     def change_owner(self, lost: Callable[[FaultyConnection], None]) -> None:
         """Have the present owner forget this connection. From now on, its end is reported to `lost`."""
@@ -173,6 +182,8 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Called by asyncio when the connection is established."""
         self._real = cast(asyncio.Transport, transport)
+        if self._drops_packets:
+            self._update_socket()
         self._protocol.connection_made(self)
 
     def data_received(self, data: bytes) -> None:
@@ -293,12 +304,16 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
         self._out.clear()
         if self._is_lost:
             self._tell_lost(None)
+        elif self._drops_packets:
+            self._out.put(_End())  # The peer learns of it when the fault ends.
         elif self._real is not None:
             self._real.abort()
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
         if name == "faulty_connection":
             return self
+        if name == "socket" and self._drops_packets:
+            return None  # so that `abort_now` does not tell the peer
         return self._real.get_extra_info(name, default) if self._real is not None else default
 
     def get_protocol(self) -> asyncio.BaseProtocol:

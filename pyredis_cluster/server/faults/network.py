@@ -16,6 +16,7 @@ from pyredis_cluster.execution.faults.replies import Fault
 from pyredis_cluster.execution.faults.wire import WireTrouble
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
+from pyredis_cluster.server.faults.packets import CAN_DROP, drop_packets
 from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFactory
 
 if TYPE_CHECKING:
@@ -27,11 +28,14 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False)
 class WireFault(Fault):
-    """A network fault, such as a delay, on connections of one server. The client `asking` has caused it."""
+    """A network fault, such as a delay, on connections of one server.
+
+    `client` is the connection that `trouble.client_id` names, or else that of the client that has asked.
+    """
 
     network: FaultyNetwork
     trouble: WireTrouble
-    asking: Connection | None = None
+    client: Connection | None = None
 
     def begin(self) -> None:
         self.network.begin(self)
@@ -40,16 +44,22 @@ class WireFault(Fault):
         self.network.end(self)
 
     def describe(self) -> dict[bytes, bytes | int | float]:
-        return self.trouble.describe()
+        fields = self.trouble.describe()
+        if self.trouble.drops_packets:
+            fields[b"drops-packets"] = int(self.network.can_drop_packets)
+        return fields
 
-    def trouble_for(self, connection: FaultyConnection | None) -> WireTrouble:
-        """The effect on one connection. The client that has asked is at most slowed down."""
-        transport = self.asking.transport if isinstance(self.asking, ClientConnection) else None
-        if connection is None or transport is None:
-            return self.trouble
-        if transport.get_extra_info("faulty_connection") is not connection:
-            return self.trouble
-        return replace(self.trouble, blocks_in=False, blocks_out=False, held_bytes=0, drop_probability=0.0)
+    def trouble_for(self, connection: FaultyConnection | None) -> WireTrouble | None:
+        """The effect on one connection, or on a new one. The client that has asked is at most slowed down."""
+        trouble = self.trouble
+        is_named = connection is not None and connection is faulty_connection_of(self.client)
+        if trouble.client_id:
+            return trouble if is_named else None
+        if not is_named:
+            return trouble
+        return replace(
+            trouble, blocks_in=False, blocks_out=False, held_bytes=0, drop_probability=0, drops_packets=False
+        )
 
     def concerns(self, wire: str, peer: tuple[str, int] | None) -> bool:
         """Whether the fault affects connections of the kind `wire`, such as `bus`, to the address `peer`.
@@ -65,6 +75,12 @@ class WireFault(Fault):
         return peer is not None and peer[0] == host and peer[1] in (port, port + BUS_PORT_OFFSET)
 
 
+def faulty_connection_of(client: Connection | None) -> FaultyConnection | None:
+    """What stands between a client and its socket; None if it has none, or has disconnected."""
+    transport = client.transport if isinstance(client, ClientConnection) else None
+    return transport.get_extra_info("faulty_connection") if transport is not None else None
+
+
 class FaultyNetwork(Network):
     """Adds faults to the connections of one server. The sockets belong to the network `shared`."""
 
@@ -77,6 +93,7 @@ class FaultyNetwork(Network):
         self._wire = wire
         self._wires: dict[str, FaultyNetwork] = {}
         self._connections: dict[FaultyConnection, None] = {}
+        self._listeners: list[socket.socket] = []
         self._faults: list[WireFault] = []
         self._changed = asyncio.Event()
 
@@ -86,14 +103,20 @@ class FaultyNetwork(Network):
             self._wires[wire]._faults = self._faults
         return self._wires[wire]
 
+    @property
+    def can_drop_packets(self) -> bool:
+        """Whether `drops_packets` has an effect. It has none on other systems, or in virtual time."""
+        return CAN_DROP and any(each._listeners for each in self._wires.values())
+
     def begin(self, fault: WireFault) -> None:
         """Activate a fault."""
         self._faults.append(fault)
         self._update()
 
     def end(self, fault: WireFault) -> None:
-        """End a fault."""
-        self._faults.remove(fault)
+        """End a fault, unless it has ended with the server."""
+        if fault in self._faults:
+            self._faults.remove(fault)
         self._update()
 
     def drop(self, wire: str) -> int:
@@ -115,14 +138,21 @@ class FaultyNetwork(Network):
         for each in (self, *self._wires.values()):
             each._changed.set()
             each._changed = asyncio.Event()
+            each._update_listeners()
             for connection in list(each._connections):
                 connection.update(each.troubles_of(connection.peer, connection))
+
+    def _update_listeners(self) -> None:
+        self._listeners = [listener for listener in self._listeners if listener.fileno() >= 0]
+        for listener in self._listeners:
+            drop_packets(listener, any(trouble.drops_packets for trouble in self.troubles_of(None)))
 
     def troubles_of(
         self, peer: tuple[str, int] | None, connection: FaultyConnection | None = None
     ) -> list[WireTrouble]:
         """The faults that apply to `connection`, or a new one, to `peer`; None means accepted connections."""
-        return [fault.trouble_for(connection) for fault in self._faults if fault.concerns(self._wire, peer)]
+        faults = [fault for fault in self._faults if fault.concerns(self._wire, peer)]
+        return [trouble for fault in faults if (trouble := fault.trouble_for(connection)) is not None]
 
     def _tapped(self, factory: ProtocolFactory, peer: tuple[str, int] | None) -> ProtocolFactory:
         def make() -> asyncio.Protocol:
@@ -157,7 +187,12 @@ class FaultyNetwork(Network):
         *,
         local: bool = False,
     ) -> Accepting:
-        return self._shared.listen(address, port, backlog, self._tapped(factory, None), failed, local=local)
+        tapped = self._tapped(factory, None)
+        accepting = self._shared.listen(address, port, backlog, tapped, failed, local=local)
+        if accepting.listener is not None:
+            self._listeners.append(accepting.listener)
+            self._update_listeners()
+        return accepting
 
     async def connect(
         self, factory: ProtocolFactory, host: str, port: int, *, source: str = "", local: bool = False

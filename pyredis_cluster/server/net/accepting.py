@@ -28,6 +28,9 @@ Failed = Callable[[OSError], None]
 class Accepting(Protocol):
     """A handle of a listening socket: accepts its connections until it is closed."""
 
+    listener: socket.socket | None
+    """None if the connections need no socket."""
+
     @property
     def name(self) -> tuple[str, int]:
         """The address and port on which the socket listens."""
@@ -60,7 +63,7 @@ class ReaderAccepting(Accepting):
     ) -> None:
         """Raises NotImplementedError where the event loop cannot watch sockets."""
         self._loop = loop
-        self._listener = listener
+        self.listener = self._listener = listener
         self._serve = serve
         self._failed = failed
         self._retry: asyncio.TimerHandle | None = None
@@ -108,7 +111,7 @@ class TaskAccepting(Accepting):
         self, loop: asyncio.AbstractEventLoop, listener: socket.socket, serve: Serve, failed: Failed
     ) -> None:
         self._loop = loop
-        self._listener = listener
+        self.listener = self._listener = listener
         self._serve = serve
         self._failed = failed
         self._is_closed = False

@@ -56,6 +56,9 @@ class Listeners:
         self._network = network
         self._factories = {"tcp": factory, "unix": factory, "tls": secured(factory)}
         self._open: dict[str, list[Accepting]] = {kind: [] for kind in self._factories}
+        self._endpoint: list[Accepting] = []
+        self.endpoint_port = 0
+        """A further port for clients, which `open` opens too; 0 for none."""
         self.unix_path = ""
         """The path of the open Unix socket; empty if there is none."""
 
@@ -73,6 +76,19 @@ class Listeners:
         if not self.kinds:
             self._log.warning("Configured to not listen anywhere, exiting.")
             raise ListenError
+        self.set_endpoint(self.endpoint_port)
+
+    def set_endpoint(self, port: int) -> None:
+        """Listen on a further port, or with 0 no longer. Without `port` it has TLS. Raises ListenError."""
+        if port != self.endpoint_port or not self._endpoint:
+            self._close_endpoint()
+            self.endpoint_port = port
+            if port:
+                self._endpoint = self._listen("tcp" if self._config.integer("port") else "tls", port)
+
+    def _close_endpoint(self) -> None:
+        while self._endpoint:
+            self._endpoint.pop().close()
 
     def _open_or_abort(self, kind: str) -> None:
         try:
@@ -95,8 +111,8 @@ class Listeners:
     def reopen(self, kind: str) -> None:
         """Apply a new port for `tcp` or `tls`. Raises `ListenError`; no socket of that kind is open then."""
         self._close(kind)
-        if self._config.integer(_PORTS[kind]):
-            self._open_tcp(kind)
+        if port := self._config.integer(_PORTS[kind]):
+            self._open[kind] = self._listen(kind, port)
 
     def pause(self) -> None:
         """Accept no connections until `resume`."""
@@ -109,12 +125,13 @@ class Listeners:
             each.resume()
 
     def _all(self) -> list[Accepting]:
-        return [each for sockets in self._open.values() for each in sockets]
+        return [each for sockets in (*self._open.values(), self._endpoint) for each in sockets]
 
     def close(self) -> None:
         """Close all listening sockets, and remove the file of the Unix socket."""
         for kind in self._open:
             self._close(kind)
+        self._close_endpoint()
         if self.unix_path:
             with contextlib.suppress(OSError):
                 os.unlink(self.unix_path)
@@ -125,8 +142,7 @@ class Listeners:
             each.close()
         self._open[kind] = []
 
-    def _open_tcp(self, kind: str) -> None:
-        port = self._config.integer(_PORTS[kind])
+    def _listen(self, kind: str, port: int) -> list[Accepting]:
         backlog = self._config.integer("tcp-backlog")
         factory = self._factories[kind]
         opened: list[Accepting] = []
@@ -142,7 +158,7 @@ class Listeners:
                 for each in opened:
                     each.close()
                 raise ListenError from None
-        self._open[kind] = opened
+        return opened
 
     def _open_unix(self, path: str) -> None:
         try:

@@ -7,6 +7,7 @@ thousand open files, which is more than most systems allow, and system calls wou
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol
@@ -88,6 +89,8 @@ class LocalAccepting:
 
     It is registered in `places` under its `name` until it is closed.
     """
+
+    listener: socket.socket | None = None
 
     def __init__(
         self, places: dict[tuple[str, int], LocalAccepting], name: tuple[str, int], factory: Factory

@@ -229,6 +229,7 @@ class _AcceptingBoth:
     def __init__(self, accepting: Accepting, local: LocalAccepting) -> None:
         self._accepting = accepting
         self._local = local
+        self.listener = accepting.listener
 
     @property
     def name(self) -> tuple[str, int]:

@@ -6,8 +6,9 @@ error, the others are run.
 
 from __future__ import annotations
 
+import contextlib
 import gc
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
@@ -94,6 +95,13 @@ class Source(Protocol):
 
         If this raises an exception, the loading ends.
         """
+
+
+class _Nothing:
+    position = 0
+
+    def advance(self, budget: int) -> bool:
+        return True
 
 
 class _Run:
@@ -218,6 +226,19 @@ class Loading:
         # Load the first part of the data before returning. A small dataset is then already complete, so no
         # client gets a LOADING error.
         self._go_on()
+
+    @contextlib.contextmanager
+    def prolonged(self) -> Iterator[None]:
+        """A context in which the server behaves as if it were still loading its data. For faults."""
+        if self._run is not None:
+            yield
+            return
+        run = self._run = _Run(_Nothing(), 0, self._server.state.now_ms, lambda error: None)
+        self._enter(GATE_LOADING)
+        try:
+            yield
+        finally:
+            self._end(run, None)
 
     def abort(self) -> None:
         """Stop loading, if data is being loaded, without calling `done`. Part of the data stays loaded."""

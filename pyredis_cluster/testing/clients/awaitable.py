@@ -20,11 +20,11 @@ if TYPE_CHECKING:
 
 def of_node(node: Node, options: Mapping[str, Any]) -> Redis:
     """A client of one server."""
-    return made_direct(node.client(**options))
+    return made_direct(node.client(**options), options)
 
 
 def startup_nodes(cluster: Cluster) -> list[ClusterNode]:
-    """All nodes, as a cluster client takes them."""
+    """All nodes or the endpoint, as a cluster client takes them."""
     return cluster.startup_nodes
 
 
@@ -39,5 +39,5 @@ def of_sentinels(group: SentinelGroup, options: Mapping[str, Any]) -> Sentinel:
 
 
 def of_primary(group: SentinelGroup, options: Mapping[str, Any]) -> Redis:
-    """A client that asks the sentinels for the primary."""
+    """A client of the endpoint, or else one that asks the sentinels for the primary."""
     return group.client(**options)

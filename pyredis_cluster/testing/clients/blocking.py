@@ -22,15 +22,15 @@ if TYPE_CHECKING:
 
 def of_node(node: Node, options: Mapping[str, Any]) -> redis.Redis:
     """A client of one server."""
-    client = made_direct(redis.Redis(host=node.host, port=node.port, **node.client_options(options)))
+    client = made_direct(redis.Redis(host=node.host, port=node.port, **node.client_options(options)), options)
     if node.directives.get("cluster-enabled"):
         raise_cluster_errors(client, getattr(redis.cluster, "ClusterParser", None))
     return node.surroundings.clients.add(client)
 
 
 def startup_nodes(cluster: Cluster) -> list[redis.cluster.ClusterNode]:
-    """All nodes, as a cluster client takes them."""
-    return [redis.cluster.ClusterNode(host, port) for host, port in cluster.addresses]
+    """All nodes or the endpoint, as a cluster client takes them."""
+    return [redis.cluster.ClusterNode(host, port) for host, port in cluster.seeds]
 
 
 def of_cluster(cluster: Cluster, options: Mapping[str, Any]) -> redis.RedisCluster:
@@ -49,7 +49,11 @@ def of_sentinels(group: SentinelGroup, options: Mapping[str, Any]) -> Sentinel:
 
 
 def of_primary(group: SentinelGroup, options: Mapping[str, Any]) -> redis.Redis:
-    """A client that asks the sentinels for the primary."""
+    """A client of the endpoint, or else one that asks the sentinels for the primary."""
+    if group.endpoint is not None:
+        host, port = group.endpoint
+        plain = redis.Redis(host=host, port=port, **group.servers[0].client_options(options))
+        return group.surroundings.clients.add(plain)
     client: redis.Redis = of_sentinels(group, {}).master_for(
         group.master_name, redis_class=PrimaryClient, **options
     )

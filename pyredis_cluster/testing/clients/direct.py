@@ -21,7 +21,7 @@ _Client = TypeVar("_Client", redis.Redis, redis.asyncio.Redis)
 
 def connect_directly(host: str, port: int) -> socket.socket | None:
     """A direct connection to a server in the background thread of this process; None if there is none."""
-    loop = SHARED.open_loop
+    loop = SHARED.open_loop if SHARED.allows_direct else None
     network = loop.networks.get((host, port)) if loop is not None else None
     return network.connect_directly((host, port)) if network is not None else None
 
@@ -62,8 +62,14 @@ _DIRECT: dict[object, Any] = {
 }
 
 
-def made_direct(client: _Client) -> _Client:
-    """Let a client of one server use direct connections, unless it has a special kind, such as TLS."""
+def needs_tcp(options: Mapping[str, Any]) -> bool:
+    """Whether these options of a client ask for keepalive, which must fire in a black hole."""
+    return bool(options.get("socket_keepalive") or options.get("socket_keepalive_options"))
+
+
+def made_direct(client: _Client, options: Mapping[str, Any] | None = None) -> _Client:
+    """Let a client of one server use direct connections, unless it has TLS, or its `options` need TCP."""
     pool = client.connection_pool
-    pool.connection_class = _DIRECT.get(pool.connection_class, pool.connection_class)
+    if not needs_tcp(options or {}):
+        pool.connection_class = _DIRECT.get(pool.connection_class, pool.connection_class)
     return client

@@ -13,7 +13,12 @@ import redis
 import redis.asyncio
 from redis.cluster import ClusterNode
 
-from pyredis_cluster.testing.clients.direct import AsyncDirectConnection, DirectConnection, made_direct
+from pyredis_cluster.testing.clients.direct import (
+    AsyncDirectConnection,
+    DirectConnection,
+    made_direct,
+    needs_tcp,
+)
 
 if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.cluster import Cluster
@@ -40,7 +45,8 @@ def blocking_client(
     """A `redis.RedisCluster` of `cluster` with these options."""
     commands = _shared_commands(cluster, redis.RedisCluster, options)
     options = cluster.client_options(redis.RedisCluster, options)
-    if redis.VERSION >= (8, 2) and not options.get("ssl"):  # Older versions cannot take this option.
+    # Older versions cannot take this option.
+    if redis.VERSION >= (8, 2) and not (options.get("ssl") or needs_tcp(options)):
         options = {"connection_class": DirectConnection, **options}
     client = redis.RedisCluster.__new__(redis.RedisCluster)
 
@@ -56,7 +62,7 @@ def blocking_client(
         del vars(client)["command"]
     for node in client.get_nodes():
         if node.redis_connection is not None:
-            made_direct(node.redis_connection)
+            made_direct(node.redis_connection, options)
     return client
 
 
@@ -67,7 +73,8 @@ def asynchronous_client(cluster: Cluster, options: Mapping[str, Any]) -> redis.a
     if hasattr(parser, "initialize"):
         client.commands_parser = parser = _sharing(parser.__class__)()
         parser.shared = _shared_commands(cluster, redis.asyncio.RedisCluster, options)
-    if getattr(client, "connection_kwargs", {}).get("connection_class") is redis.asyncio.Connection:
+    connection_class = getattr(client, "connection_kwargs", {}).get("connection_class")
+    if connection_class is redis.asyncio.Connection and not needs_tcp(options):
         client.connection_kwargs["connection_class"] = AsyncDirectConnection
         for node in client.nodes_manager.startup_nodes.values():
             node.connection_class = AsyncDirectConnection

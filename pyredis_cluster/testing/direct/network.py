@@ -14,6 +14,7 @@ from weakref import ref
 from pyredis_cluster.execution.clients.gate_bits import GATE_FAULTS
 from pyredis_cluster.execution.session import Session
 from pyredis_cluster.server.faults.connection import FaultyConnection
+from pyredis_cluster.server.faults.packets import drops_packets
 from pyredis_cluster.server.net.accepting import Accepting
 from pyredis_cluster.server.net.local_links import LocalLinks
 from pyredis_cluster.server.net.network import Network, ProtocolFactory
@@ -68,7 +69,7 @@ class DirectNetwork(Network):
 
     def _pair(self, address: Address) -> ClientEnd | Literal[False]:
         listener, factory = self._listeners[address]
-        if not self.open_loop.is_reading(listener):
+        if not self.open_loop.is_reading(listener) or drops_packets(listener):
             return False
         port = next(port for port in self._ports if port not in self._ends or self._ends[port]() is None)
         near, far = socket.socketpair()

@@ -11,6 +11,7 @@ from types import FrameType
 
 from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Campaign, Choice
 from pyredis_cluster.finders.fault_runs.injector import Injector
+from pyredis_cluster.finders.fault_runs.kinds import KINDS, OUTAGE_S
 from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Run, TookTooLong
 from pyredis_cluster.finders.fault_runs.points import Point, parse_point
 from pyredis_cluster.server import real_time
@@ -19,19 +20,42 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 
 @contextlib.contextmanager
-def injecting(point: Point | None, limit_s: float | None) -> Iterator[Run]:
+def injecting(point: Point | None, limit_s: float | None, choice: Choice | None = None) -> Iterator[Run]:
     """A context in which the servers of this process have the fault at `point`, or only count requests.
 
     After `limit_s` seconds, the main thread gets the exception TookTooLong.
     """
-    injector = Injector(point, lambda: [group.deployment for group in list(EVERYWHERE.groups)], _hold_calls)
+    choice = choice or Choice()
+    injector = Injector(
+        point,
+        lambda: [group.deployment for group in list(EVERYWHERE.groups)],
+        _hold_calls,
+        outage_s=choice.outage_s,
+        finds_lines=choice.has_slow_kinds,
+    )
+    SHARED.before_stop = injector.cut_short
     try:
-        with EVERYWHERE.by(injector), _ended_after(limit_s):
-            yield injector.run
+        with connecting_for(point), EVERYWHERE.by(injector), _ended_after(limit_s):
+            try:
+                yield injector.run
+            finally:
+                injector.cut_short()
     finally:
+        SHARED.before_stop = None
         if injector.loop is not None and SHARED.runs(injector.loop):
             SHARED.run(injector.end())
         injector.result()
+
+
+@contextlib.contextmanager
+def connecting_for(point: Point | None) -> Iterator[None]:
+    """A context in which clients connect over TCP if the fault at `point` needs that to be exact."""
+    before = SHARED.allows_direct
+    SHARED.allows_direct = before and (point is None or point.fault.kind in KINDS)
+    try:
+        yield
+    finally:
+        SHARED.allows_direct = before
 
 
 def _hold_calls(resumed: asyncio.Event) -> None:
@@ -83,30 +107,34 @@ def try_faults(
     budget: int = BUDGET,
     seed: int = 0,
     timeout_s: float | None = None,
+    outage_s: float = OUTAGE_S,
     at: str | None = None,
 ) -> str:
     """Call `test` once undisturbed, and then once for each of its requests and each kind of fault.
 
     `test` starts its own servers, or resets them. The other arguments are those of the marker `redis_faults`,
     except `at`, which replays one run from a report. Returns a line that says how many points were tried.
+    If kinds beyond the default ones were asked for, lines before that one name those that could not apply.
 
     Raises AssertionError with the report if a run fails or no fault applies, and ValueError for a wrong
     argument. Exceptions of the undisturbed run and of a replay are propagated.
     """
-    choice = Choice(kinds, budget, seed, timeout_s)
+    choice = Choice(kinds, budget, seed, timeout_s, outage_s)
     began_s = real_time.monotonic()
-    with injecting(parse_point(at) if at else None, None) as first:
+    with injecting(parse_point(at) if at else None, None, choice) as first:
         test()
     if at:
         return f"{at} {'was replayed' if first.hit else 'was not reached'}"
     campaign = Campaign(choice, first, real_time.monotonic() - began_s)
     for point in campaign.next_runs():
-        with injecting(point, campaign.limit_s) as run:
+        with injecting(point, campaign.limit_for(point), choice) as run:
             try:
                 test()
             except (Exception, TookTooLong) as error:
                 run.fail_with(error, allow_errors)
         campaign.add(run)
+    # Released tests compare the texts for the default kinds.
+    notes = [] if campaign.point_count and set(choice.kinds) <= set(KINDS) else campaign.notes()
     if campaign.failed_count or not campaign.point_count:
-        raise AssertionError(campaign.report(lambda point: f'at="{point}"'))
-    return campaign.summary()
+        raise AssertionError(campaign.report(lambda point: f'at="{point}"', notes))
+    return "\n".join([*notes, campaign.summary()])

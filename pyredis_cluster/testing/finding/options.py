@@ -31,13 +31,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-kinds",
         metavar="KIND,...",
-        help="the kinds of faults, unless a marker names them: lost_request, lost_reply, lost_write, kill,"
-        " failover, reshard, stale_read (default: all)",
+        help="the kinds of faults, unless a marker names them. By default lost_request, lost_reply,"
+        " lost_write, kill, failover, reshard and stale_read. There are also restart, outage, dead, frozen,"
+        " black_hole, late_reply, readonly, expiry, race and reordered; `all` tries every kind",
     )
     group.addoption(
         "--redis-fault-budget", type=int, metavar="RUNS", help="the most runs with a fault for each test"
     )
     group.addoption("--redis-fault-seed", type=int, metavar="SEED", help="chooses the runs of a long test")
+    group.addoption(
+        "--redis-fault-outage",
+        type=float,
+        metavar="SECONDS",
+        help="how long an outage lasts, in real time; no reply is later than this (default: 10)",
+    )
     group.addoption("--redis-fault-at", metavar="POINT", help="replay the one run that a report names")
     parser.addini(
         "redis_cluster_allow", "cases that the cluster check accepts: RULE [COMMAND [KEY]]", type="linelist"
@@ -52,8 +59,8 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     config.addinivalue_line(
         "markers",
-        f"{_FAULTS}(*kinds, allow_errors=False, budget=100, seed=0, timeout_s=None): repeat the test with a"
-        " fault at each of its requests",
+        f"{_FAULTS}(*kinds, allow_errors=False, budget=100, seed=0, timeout_s=None, outage_s=10): repeat the"
+        " test with a fault at each of its requests",
     )
     option = config.option
     if option.redis_faults or option.redis_fault_at or option.redis_fault_kinds or option.redis_fault_budget:

@@ -146,7 +146,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
 
     @property
     def startup_nodes(self) -> list[StartupNode]:
-        """All nodes in the form that the asynchronous `RedisCluster` of redis-py takes."""
+        """All nodes, or the endpoint, in the form that the asynchronous `RedisCluster` of redis-py takes."""
         from pyredis_cluster.testing.clients import awaitable as clients
 
         return clients.startup_nodes(self._cluster)
@@ -184,8 +184,8 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
-        is down, and TimeoutError.
+        seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
+        if the node is down, and TimeoutError.
         """
         work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
         return self._handle(await self._thread.wait(work))
@@ -289,7 +289,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         return self.nodes[0].clock
 
     def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client that always asks the sentinels for the primary.
+        """An asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
 
         Takes the options of `redis.asyncio.Redis`. The passwords are set already.
         """

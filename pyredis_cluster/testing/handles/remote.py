@@ -219,6 +219,11 @@ class RemoteHosted(Generic[_NodeT]):
         return [self._handle(node) for node in self._hosted.nodes]
 
     @property
+    def endpoint(self) -> tuple[str, int] | None:
+        """The host and port that follow the primary; None without the option `endpoint`."""
+        return self._hosted.endpoint
+
+    @property
     def events(self) -> list[Event]:
         """The latest events of all servers, oldest first, such as failures, votes and error replies."""
         return self._thread.call(lambda: self._hosted.events)
@@ -281,7 +286,7 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
 
     @property
     def url(self) -> str:
-        """The URL of the first node, with the password if there is one."""
+        """The URL of the endpoint, or else of the first node, with the password if there is one."""
         return self._cluster.url
 
     def snapshot(self) -> ClusterSnapshot:
@@ -296,8 +301,8 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
     ) -> None:
         """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
 
-        With `one_way` only data from `some` to `others` is held back. As in a network that loses every
-        packet, connections stay open, and what was sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
+        sent arrives after `heal`. Clients still reach all nodes.
         """
         nodes = [self._node_of(each) for each in some], [self._node_of(each) for each in others]
         self._thread.call(lambda: self._cluster.partition(*nodes, one_way=one_way))

@@ -48,6 +48,11 @@ class RemoteSentinelGroup(RemoteHosted[_NodeT]):
         return [self._handle(node) for node in self._thread.call(lambda: self._group.replicas)]
 
     @property
+    def url(self) -> str:
+        """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
+        return self._thread.call(lambda: self._group.url)
+
+    @property
     def addresses(self) -> list[tuple[str, int]]:
         """The host and port of each server, without the sentinels."""
         return self._group.addresses

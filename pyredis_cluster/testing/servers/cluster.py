@@ -57,6 +57,9 @@ class Cluster(Hosted[ClusterNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    With `endpoint=True`, `url` and `client` use one further address, which always leads to a running node,
+    even after `replace_node` has replaced them all.
+
     Raises ValueError for impossible numbers of nodes or ports, for a directive that does not exist, and for
     the directives `dir`, `port` and `cluster-enabled`. The `with` block raises ValueError for a refused value
     of a directive, StartError if a node cannot start, and TimeoutError if the cluster is not ready in time.
@@ -75,6 +78,7 @@ class Cluster(Hosted[ClusterNode]):
         redis_version: str | None = None,
         valkey_version: str | None = None,
         modules: str | None = None,
+        endpoint: bool | str = False,
     ) -> None:
         if primaries < 1 or replicas_per_primary < 0:
             raise ValueError("a cluster has a primary at least, and no less than 0 replicas for each")
@@ -82,9 +86,8 @@ class Cluster(Hosted[ClusterNode]):
         for name, reason in _NOT_TO_SET.items():
             if name in directives:
                 raise ValueError(f"{name} of a cluster cannot be set: {reason}")
-        super().__init__(
-            primaries * (1 + replicas_per_primary), ports=ports, seed=seed, with_bus=True, tls=tls
-        )
+        count = primaries * (1 + replicas_per_primary)
+        super().__init__(count, ports=ports, seed=seed, with_bus=True, tls=tls, endpoint=endpoint)
         self._primary_count = primaries
         self._directives: dict[str, DirectiveValue] = {
             "cluster-enabled": True,
@@ -168,15 +171,20 @@ class Cluster(Hosted[ClusterNode]):
 
     @property
     def url(self) -> str:
-        """The URL of the first node, with the password if there is one."""
-        return self.nodes[0].url
+        """The URL of the endpoint, or else of the first node, with the password if there is one."""
+        return self.nodes[0].url_at(self.seeds[0][1])
+
+    @property
+    def seeds(self) -> list[tuple[str, int]]:
+        """The host and port of the endpoint, or else of every node: where `client` asks for the others."""
+        return [self.endpoint] if self.endpoint else self.addresses
 
     @property
     def startup_nodes(self) -> list[StartupNode]:
-        """All nodes in the form that the asynchronous `RedisCluster` of redis-py takes."""
+        """All nodes, or the endpoint, in the form that the asynchronous `RedisCluster` of redis-py takes."""
         from redis.asyncio.cluster import ClusterNode as StartupNode
 
-        return [StartupNode(host, port) for host, port in self.addresses]
+        return [StartupNode(host, port) for host, port in self.seeds]
 
     def client(self, **options: Any) -> RedisCluster:
         """An asynchronous redis-py client of the cluster.
@@ -220,8 +228,8 @@ class Cluster(Hosted[ClusterNode]):
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds. Raises CommandError if the directive `maint-notifications` is off, RuntimeError if the node
-        is down, and TimeoutError.
+        seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
+        if the node is down, and TimeoutError.
         """
         successor, _ = await self._cluster.replace_node(node, Schedule(round(1000 * pause_s), grace_s))
         return successor
@@ -274,8 +282,8 @@ class Cluster(Hosted[ClusterNode]):
     ) -> None:
         """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
 
-        With `one_way` only data from `some` to `others` is held back. As in a network that loses every
-        packet, connections stay open, and what was sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
+        sent arrives after `heal`. Clients still reach all nodes.
         """
         at_once(self._cluster.partition(list(some), list(others), one_way=one_way))
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.control.requests import Requests
+from pyredis_cluster.deployment.endpoint import Endpoint, old_connections_of
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.ports import PortReservation
@@ -58,6 +59,7 @@ class Hosted(ABC, Generic[_NodeT]):
 
     They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
     free, too. Random decisions inside the servers follow from `seed`. With `tls`, all connections use TLS.
+    With `endpoint`, a further free port follows the primary, which is replaced after `down_after_ms`.
     """
 
     def __init__(
@@ -68,6 +70,8 @@ class Hosted(ABC, Generic[_NodeT]):
         seed: int | None,
         with_bus: bool = False,
         tls: bool = False,
+        endpoint: bool | str = False,
+        down_after_ms: int = 0,
     ) -> None:
         if ports is not None and len(ports) != count:
             raise ValueError(f"{count} ports are needed, one a server, not {len(ports)}")
@@ -76,6 +80,8 @@ class Hosted(ABC, Generic[_NodeT]):
         self._with_bus = with_bus
         self._seed = seed
         self._tls = tls
+        self._old_connections = old_connections_of(endpoint)
+        self._down_after_s = down_after_ms / 1000
         self._certificates: TemporaryDirectory[str] | None = None
         self._reservations: list[PortReservation] = []
         self._surroundings: Surroundings | None = None
@@ -101,6 +107,12 @@ class Hosted(ABC, Generic[_NodeT]):
         """All servers, in the order in which they were created."""
         return self._deployment.nodes if self._deployment is not None else []
 
+    @property
+    def endpoint(self) -> tuple[str, int] | None:
+        """The host and port that follow the primary; None without the option `endpoint`."""
+        endpoint = self.deployment.endpoint
+        return (self.nodes[0].host, endpoint.port) if endpoint is not None else None
+
     async def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles and slots, without data and faults.
 
@@ -123,6 +135,9 @@ class Hosted(ABC, Generic[_NodeT]):
                 deployment = self._deployment = self._deploy(
                     place, self._ports or self._free_ports(self._count)
                 )
+                if self._old_connections is not None:
+                    port = self._free_ports(1)[0]
+                    deployment.endpoint = Endpoint(place, port, self._old_connections, self._down_after_s)
                 perform = Operations(deployment).perform
                 self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
@@ -207,7 +222,8 @@ class Hosted(ABC, Generic[_NodeT]):
         for node in self.nodes:
             node.stop(save=False)
         if self._deployment is not None:
-            self._deployment.has_ended, self._deployment = True, None
+            self._deployment.end()
+            self._deployment = None
         for reservation in self._reservations:
             reservation.close()
         self._reservations.clear()

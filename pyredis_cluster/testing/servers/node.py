@@ -158,7 +158,11 @@ class Node(LocalNode):
 
         With TLS, it begins with `rediss`.
         """
-        return url_of(self.host, self.port, "", self.password or "", tls=self.certificates is not None)
+        return self.url_at(self.port)
+
+    def url_at(self, port: int) -> str:
+        """Like `url`, but with another port, such as that of the endpoint."""
+        return url_of(self.host, port, "", self.password or "", tls=self.certificates is not None)
 
     @property
     def certificates(self) -> Certificates | None:

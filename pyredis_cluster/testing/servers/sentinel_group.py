@@ -76,6 +76,10 @@ class SentinelGroup(Hosted[Node]):
 
     With `sentinels=0` there are only a primary and its replicas. Connect with `primary.client()` then.
 
+    With `endpoint=True`, `url` and `client` use an address that follows the primary, as with a hosted
+    service. Without sentinels, a replica is then promoted when the primary has been silent for
+    `down_after_ms`. Old connections stay on the demoted server; `endpoint="close"` closes them.
+
     A failover begins when `quorum` sentinels have not reached the primary for `down_after_ms`. From 1000 up,
     the outage lasts as long as with real sentinels. Below that they check the servers at least five times a
     second, so that failovers are fast.
@@ -102,8 +106,12 @@ class SentinelGroup(Hosted[Node]):
         redis_version: str | None = None,
         valkey_version: str | None = None,
         modules: str | None = None,
+        endpoint: bool | str = False,
     ) -> None:
-        super().__init__(1 + replicas + sentinels, ports=ports, seed=seed, tls=tls)
+        count = 1 + replicas + sentinels
+        super().__init__(
+            count, ports=ports, seed=seed, tls=tls, endpoint=endpoint, down_after_ms=down_after_ms
+        )
         self.master_name = master_name
         self._replica_count = replicas
         self._sentinel_count = sentinels
@@ -243,6 +251,11 @@ class SentinelGroup(Hosted[Node]):
         return [server for server in self.servers if server.is_replica]
 
     @property
+    def url(self) -> str:
+        """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
+        return self.servers[0].url_at(self.endpoint[1]) if self.endpoint else self.primary.url
+
+    @property
     def addresses(self) -> list[tuple[str, int]]:
         """The host and port of each server, without the sentinels."""
         return [(server.host, server.port) for server in self.servers]
@@ -253,12 +266,17 @@ class SentinelGroup(Hosted[Node]):
         return [(sentinel.host, sentinel.port) for sentinel in self.sentinels]
 
     def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client that always asks the sentinels for the primary.
+        """An asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
 
         Takes the options of `redis.asyncio.Redis`. The passwords are set already.
         """
+        from redis.asyncio import Redis
+
         from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient
 
+        if self.endpoint is not None:
+            host, port = self.endpoint
+            return Redis(host=host, port=port, **self.servers[0].client_options(options))
         client: Redis = self.sentinel_client().master_for(
             self.master_name, redis_class=AsyncPrimaryClient, **options
         )

@@ -21,6 +21,14 @@ class ServerNode(Node):
     deployment: Deployment[ServerNode]
 
     @property
+    def url(self) -> str:
+        """The URL for clients, with the server's password if it has one: `redis://:password@host:port`.
+
+        With TLS, it begins with `rediss`.
+        """
+        return self.url_at(self.endpoint_port or self.port)
+
+    @property
     def story(self) -> str:
         """The latest events of this server as text, one line for each."""
         return str(self.surroundings.timeline)
@@ -49,6 +57,9 @@ class Server(Hosted[ServerNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    With `endpoint=True`, `url` names a further port. For one that follows a failover, the server needs a
+    replica: `SentinelGroup(replicas=1, sentinels=0, endpoint=True)`.
+
     Raises ValueError for a directive that does not exist, for `port` in `config`, and for a `dir` that does
     not exist. The `with` block raises ValueError for a refused value of a directive, and StartError if the
     server cannot start.
@@ -64,8 +75,9 @@ class Server(Hosted[ServerNode]):
         redis_version: str | None = None,
         valkey_version: str | None = None,
         modules: str | None = None,
+        endpoint: bool | str = False,
     ) -> None:
-        super().__init__(1, ports=[port] if port else None, seed=seed, tls=tls)
+        super().__init__(1, ports=[port] if port else None, seed=seed, tls=tls, endpoint=endpoint)
         self._directives = with_version(config, redis_version, valkey_version, modules)
         if "port" in self._directives:
             raise ValueError("there is `port` for the port of a server")

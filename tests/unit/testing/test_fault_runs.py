@@ -12,15 +12,8 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
-from pyredis_cluster.finders.fault_runs.points import (
-    KINDS,
-    Fault,
-    Moment,
-    Sent,
-    parse_point,
-    points_of,
-    sample,
-)
+from pyredis_cluster.finders.fault_runs.kinds import KINDS, Fault
+from pyredis_cluster.finders.fault_runs.points import Moment, Sent, parse_point, points_of, sample
 from pyredis_cluster.finders.fault_runs.shard import Shard
 from pyredis_cluster.testing.finding.fault_block import injecting
 

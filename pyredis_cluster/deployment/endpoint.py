@@ -1,0 +1,110 @@
+"""An address that follows the primary, as that of a hosted service does.
+
+No proxy stands between client and server. Like a floating IP address, the endpoint is a further port of one
+node at a time, its *holder*. So TLS, faults and CLIENT LIST work as on the node's own port.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from typing import Final, Generic, Literal
+
+from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.place import MemberT, Place
+from pyredis_cluster.server.errors import StartError, StateError
+
+OldConnections = Literal["keep", "close"]
+"""What becomes of the connections to the endpoint when it moves away from a running node."""
+
+_CHECK_S: Final = 0.1
+
+
+def old_connections_of(option: bool | str) -> OldConnections | None:
+    """Read the option `endpoint` of a test's servers; None if there is no endpoint. Raises ValueError."""
+    if option is True or option == "keep":
+        return "keep"
+    if option == "close":
+        return "close"
+    if option is not False:
+        raise ValueError(f"endpoint {option!r}: it is True, False, or 'close' to close old connections")
+    return None
+
+
+class Endpoint(Generic[MemberT]):
+    """The endpoint on `port`. Without sentinels, a primary is replaced after `down_after_s` of silence."""
+
+    def __init__(
+        self, place: Place[MemberT], port: int, old_connections: OldConnections, down_after_s: float
+    ) -> None:
+        self._place = place
+        self.port = port
+        self.old_connections = old_connections
+        self.down_after_s = down_after_s
+        self.holder: MemberT | None = None
+        """The node that had the endpoint last. It may be down."""
+        self._is_moving = asyncio.Lock()
+        self._following: asyncio.Task[None] | None = None
+
+    @property
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        movable = self._place.movable
+        return movable.for_servers if movable is not None else asyncio.get_running_loop()
+
+    def now_s(self) -> float:
+        """The time of the servers."""
+        return self._loop.time()
+
+    async def move(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
+        """Give the endpoint to the running node that `choose` returns, if any. Raises StartError."""
+        async with self._is_moving:
+            with contextlib.suppress(StateError):  # The process of a node has just ended.
+                if (new := await choose()) is not None:
+                    await self._give_to(new)
+
+    async def _give_to(self, new: MemberT) -> None:
+        old = self.holder
+        if old is not None and old is not new:
+            if old.is_up or self._place.is_local:
+                await old.call(_give_up, self.old_connections)
+            self._place.timeline.add(f"{new.host}:{new.port}", "endpoint_moved", port=self.port)
+        self.holder = new
+        await new.call(_take, self.port)
+
+    def follow(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
+        """Call `move` ten times a second of the servers' time, until `stop_following`."""
+
+        async def follow() -> None:
+            while True:
+                is_due = asyncio.Event()
+                timer = self._loop.call_later(_CHECK_S, is_due.set)
+                try:
+                    await is_due.wait()
+                finally:
+                    timer.cancel()
+                with contextlib.suppress(StartError):  # The port is taken, as the node's log says.
+                    await self.move(choose)
+
+        self._following = asyncio.ensure_future(follow())
+
+    def stop_following(self) -> None:
+        """Leave the endpoint where it is."""
+        if self._following is not None:
+            self._following.cancel()
+            self._following = None
+
+
+def _take(node: LocalNode, port: int) -> None:
+    node.endpoint_port = port
+    node.server.listeners.set_endpoint(port)
+
+
+def _give_up(node: LocalNode, old_connections: OldConnections) -> None:
+    port, node.endpoint_port = node.endpoint_port, 0
+    if not node.is_up:
+        return
+    node.server.listeners.set_endpoint(0)
+    for session in list(node.server.state.sessions.values()) if old_connections == "close" else ():
+        if session.local_address.endswith(f":{port}") and not (session.waits_in_fault or session.is_closing):
+            session.close(after_flush=False)

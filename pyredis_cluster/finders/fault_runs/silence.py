@@ -1,0 +1,72 @@
+"""Controls what the other end of a connection notices, and when."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.execution.faults.wire import WireTrouble
+from pyredis_cluster.finders.callers import is_application
+from pyredis_cluster.server.faults.network import faulty_connection_of
+from pyredis_cluster.server.faults.packets import drop_packets
+from pyredis_cluster.server.net.network import CLIENT
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.execution.session import Session
+
+_BACKLOG: Final = 128
+
+
+@contextlib.contextmanager
+def replies_withheld(session: Session) -> Iterator[None]:
+    """A context in which the server sends a client nothing. The output is sent at its end."""
+    faults = session.server.faults
+    assert faults is not None
+    trouble = WireTrouble(blocks_out=True, client_id=session.id)
+    number = faults.begin(faults.wire_fault(trouble, session.connection))
+    try:
+        yield
+    finally:
+        faults.heal(number)
+
+
+def cork(session: Session) -> None:
+    """On Linux, let the kernel keep a client's next output until the connection is closed, or for 200 ms.
+
+    The client then reads its reply and the end of the connection together. Otherwise it would sometimes send
+    its next request first, and a fault between two requests would become one in the middle of the second.
+    """
+    connection = faulty_connection_of(session.connection)
+    sock = connection.get_extra_info("socket") if connection is not None else None
+    if sock is not None and hasattr(socket, "TCP_CORK"):
+        with contextlib.suppress(OSError):  # It is closed, or is no TCP socket.
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+
+
+@contextlib.contextmanager
+def vanished(node: LocalNode) -> Iterator[None]:
+    """Kill a node. Until the context ends, its port and its clients' connections stay, but are silent."""
+    server = node.server
+    NodeFaults(server).black_hole()
+    sessions = filter(is_application, server.state.sessions.values())
+    connections = [found for each in sessions if (found := faulty_connection_of(each.connection))]
+    with contextlib.ExitStack() as silent:
+        for connection in connections:
+            connection.change_owner(lambda lost: None)
+            silent.callback(connection.update, [])
+            silent.callback(connection.abort)
+        node.kill()
+        port = server.network.on(CLIENT).listen(node.host, node.port, _BACKLOG, asyncio.Protocol, _ignore)
+        drop_packets(port.listener, True)
+        silent.callback(server.drop_connections, CLIENT)
+        silent.callback(port.close)
+        yield
+
+
+def _ignore(error: OSError) -> None:
+    pass

@@ -1,0 +1,245 @@
+"""The course of one fault, from the request at which it strikes to the end of the test."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.finders.callers import is_application
+from pyredis_cluster.finders.fault_runs.kinds import Fault, When
+from pyredis_cluster.finders.fault_runs.reordering import reordering
+from pyredis_cluster.finders.fault_runs.shard import kill_with_data_kept
+from pyredis_cluster.finders.fault_runs.silence import cork, replies_withheld, vanished
+from pyredis_cluster.finders.fault_runs.waiters import Waiter, waiters_among
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.server import real_time
+from pyredis_cluster.server.errors import MissingError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+    from pyredis_cluster.deployment.events.timeline import Event
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.finders.fault_runs.arrival import Arrival
+    from pyredis_cluster.finders.fault_runs.traffic import Traffic
+
+_LATE_S: Final = 6.0
+"""The most that a reply is late. The usual timeouts of clients are shorter."""
+_LOADING_S: Final = 1.0
+_RIVAL_S: Final = 1.0
+"""How long a request waits for another connection to use its key."""
+_OF_ONE_CLIENT: Final = frozenset(
+    {Fault.LOST_REPLY, Fault.LATE_REPLY, Fault.BLACK_HOLE, Fault.RACE, Fault.EXPIRY, Fault.REORDERED}
+)
+"""The faults that need no servers that are in sync."""
+
+
+class NotReachedError(Exception):
+    """The request differs from that of the run without a fault, so that the fault makes no sense."""
+
+
+class Strike:
+    """One fault at the request `arrival`, which `traffic` holds together with all others.
+
+    Each fault is a coroutine with the name of its `Fault`. Traffic goes on when that returns, or when it
+    calls `_last`. The coroutines raise the errors of `Shard`.
+    """
+
+    def __init__(self, arrival: Arrival, traffic: Traffic, outage_s: float) -> None:
+        self._arrival = arrival
+        self._shard, self._session = arrival.shard, arrival.session
+        self._traffic = traffic
+        self._outage_s = outage_s
+        self._is_over = False
+        self._woken = asyncio.Event()
+        self._is_awaited: Callable[[Session, Arrival | None], bool] = lambda session, arrival: False
+        self.when = When.BEFORE
+        """When the fault has struck. A request that had to wait in one run may get its reply in another."""
+        self.has_happened = False
+        """Whether the fault has come about, and only lasts or is being undone."""
+        self.events: list[Event] = []
+        """The events until the test ended, if the fault lasted so long. Later ones only undo it."""
+        self.waiters: list[Waiter] = []
+        self.migration: MigrationSteps[LocalNode] | None = None
+        """The migration that `reshard_half` has left open."""
+
+    async def cause(self, fault: Fault, when: When) -> None:
+        """Cause the fault. One that lasts returns after `end`, when it is undone. Raises NotReachedError."""
+        self._shard.deployment.on_end.append(self.end)
+        try:
+            if when is not When.BEFORE:
+                await self._reply_first()
+            elif fault not in _OF_ONE_CLIENT:
+                await self._shard.catch_up()
+            await getattr(self, f"_{fault.name.lower()}")()
+        finally:
+            self._shard.deployment.on_end.remove(self.end)
+
+    def hear(self, session: Session, arrival: Arrival | None) -> None:
+        """Called for each later request of the application. `arrival` is None if it gets no faults."""
+        if self._is_awaited(session, arrival):
+            self._woken.set()
+
+    def end(self) -> None:
+        """Let a fault that lasts end, because the test or its servers have ended."""
+        self._is_over = True
+        self._woken.set()
+
+    async def _last(self, limit_s: float = math.inf, *, holds_client: bool = False) -> None:
+        """Let traffic go on, and wait for `limit_s` real seconds, the awaited request, or `end`."""
+        self.has_happened = True
+        self._traffic.suspended = self._session if holds_client else None
+        self._traffic.resume()
+        loop = asyncio.get_running_loop()
+        timer = real_time.call_later(loop, limit_s, self._woken.set) if limit_s < math.inf else None
+        try:
+            await self._woken.wait()
+        finally:
+            if timer is not None:
+                timer.cancel()
+        if not self._is_over:
+            self._woken.clear()
+        elif not self.events:
+            self.events = list(self._shard.deployment.place.timeline.events)
+
+    async def _reply_first(self) -> None:
+        """Execute the request, and send any reply so that it arrives together with the fault."""
+        await self._shard.catch_up()
+        with replies_withheld(self._session):
+            self._traffic.release(self._session)
+            if (when := self._arrival.ending) is None:
+                raise NotReachedError
+            self.when = when
+            # A slow script has to end, and an acknowledged write must not be lost.
+            if when is When.AFTER:
+                await self._until_replied()
+            await self._shard.catch_up()
+            cork(self._session)
+
+    async def _until_replied(self) -> None:
+        await until(lambda: self._session.blocked is None or self._is_over, math.inf, "")
+        if self._session.blocked is not None:
+            raise MissingError("the request was still waiting at the end")
+
+    async def _run_alone(self) -> None:
+        """Execute the request, and wait until it completes. Later requests of its client stay held."""
+        self._traffic.release(self._session)
+        if self._session.blocked is not None:
+            # The command may wait for another client.
+            self._traffic.suspended = self._session
+            self._traffic.resume()
+            await self._until_replied()
+            self._traffic.stop()
+
+    def _note_waiters(self, nodes: Iterable[LocalNode]) -> None:
+        sessions = [each for node in nodes for each in node.server.state.sessions.values()]
+        self.waiters = waiters_among(filter(is_application, sessions))
+
+    async def _lost_reply(self) -> None:
+        """Lose the reply of a command such as BLPOP, which may come long after the request."""
+        self._session.set_reply_mode(off=True)
+        await self._run_alone()
+        if not self._session.is_closing:
+            self._session.close(after_flush=False)
+
+    async def _late_reply(self) -> None:
+        with replies_withheld(self._session):
+            # Requests that came together with this one run now, and so do not count as the next.
+            self._traffic.resume()
+            self._is_awaited = lambda session, arrival: session is self._session
+            await self._last(min(_LATE_S, self._outage_s))
+
+    async def _black_hole(self) -> None:
+        self.waiters = waiters_among([self._session])
+        if self._session.is_closing:
+            raise NotReachedError
+        faults = NodeFaults(self._shard.node.server)
+        number = faults.black_hole(client_id=self._session.id)
+        try:
+            await self._last(holds_client=True)
+        finally:
+            if not self._session.is_closing:
+                self._session.close(after_flush=False)
+            faults.heal(number)
+
+    async def _race(self) -> None:
+        held = self._arrival
+
+        def is_rival(session: Session, other: Arrival | None) -> bool:
+            if other is None or other.is_queued or not (held.may_write or other.may_write):
+                return False
+            return not set(held.keys).isdisjoint(other.keys)
+
+        self._is_awaited = is_rival
+        await self._last(_RIVAL_S, holds_client=True)
+
+    async def _expiry(self) -> None:
+        if (expiry_ms := self._arrival.expiry_ms) is not None:  # Else it has just expired by itself.
+            self._shard.expire_until(expiry_ms)
+
+    async def _reordered(self) -> None:
+        with reordering(self._session.server.table, self._arrival.keys):
+            await self._last()
+
+    async def _lost_write(self) -> None:
+        self._shard.hold_replication()
+        await self._run_alone()
+        await self._kill()
+
+    async def _kill(self) -> None:
+        self._note_waiters([self._shard.node])
+        await self._shard.replace_primary(self._shard.node.kill)
+        await self._shard.bring_back()
+
+    async def _dead(self) -> None:
+        self._note_waiters([self._shard.node])
+        await self._shard.replace_primary(self._shard.node.kill)
+        await self._last()
+        await self._shard.bring_back()
+
+    async def _frozen(self) -> None:
+        node = self._shard.node
+        self._note_waiters([node])
+        with contextlib.ExitStack() as silence:
+            await self._shard.replace_primary(lambda: silence.enter_context(vanished(node)))
+            await self._last()
+        await self._shard.bring_back()
+
+    async def _restart(self) -> None:
+        self._note_waiters([self._shard.node])
+        kill_with_data_kept(self._shard.node)
+        await self._shard.start_again([self._shard.node])
+        await self._shard.until_whole()
+
+    async def _outage(self) -> None:
+        shard = self._shard
+        # A replica that was back before its primary could be promoted.
+        nodes = sorted(shard.deployment.running, key=lambda node: node.is_replica)
+        self._note_waiters(nodes)
+        for node in nodes:
+            kill_with_data_kept(node)
+        with self._traffic.servers_away():
+            await self._last(self._outage_s)
+            await shard.start_again(nodes)
+            with shard.loading():
+                await self._last(_LOADING_S)
+            await shard.until_whole()
+
+    async def _failover(self) -> None:
+        await self._shard.fail_over()
+
+    async def _readonly(self) -> None:
+        await self._shard.switch_endpoint()
+
+    async def _reshard_half(self) -> None:
+        key = self._arrival.keys[0]
+        self.migration = await self._shard.begin_migration(key_slot(key), key)
+
+    async def _reshard_moved(self) -> None:
+        key = self._arrival.keys[0]
+        await self._shard.finish_migration(await self._shard.begin_migration(key_slot(key), key))

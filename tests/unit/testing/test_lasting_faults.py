@@ -1,0 +1,310 @@
+"""The kinds of faults beyond the default ones: their points, their course, and how they end with the test."""
+
+import asyncio
+import gc
+import select
+import socket
+import sys
+import time
+
+import pytest
+import redis
+
+from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
+from pyredis_cluster.finders.fault_runs import campaign
+from pyredis_cluster.finders.fault_runs.campaign import Campaign, Choice
+from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS
+from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
+from pyredis_cluster.finders.fault_runs.points import parse_point, points_of
+from pyredis_cluster.testing.finding.fault_block import injecting
+from tests.support.program import wait_until
+from tests.support.wire import ConnectionClosedError, RawClient
+
+pytest_plugins = "pytester"
+
+NO_RETRY = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)}
+RETRY = {
+    "retry": redis.retry.Retry(redis.backoff.ConstantBackoff(0.01), 1000),
+    "retry_on_error": [redis.ConnectionError],
+}
+HOSTED = {"replicas": 1, "sentinels": 0, "endpoint": True}
+on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs options of Linux's sockets")
+
+
+def at(point, outage_s=60):
+    return injecting(parse_point(point), None, Choice(outage_s=outage_s))
+
+
+def recorded(work, *, with_lines=False):
+    with injecting(None, None, Choice(["all"] if with_lines else [])) as run:
+        work()
+    return run
+
+
+def points(work, *kinds, **options):
+    return [str(point) for point, _ in points_of(recorded(work, **options).requests, kinds)]
+
+
+def test_no_names_mean_the_first_seven_kinds():
+    assert Choice().kinds == KINDS == ALL_KINDS[:7]
+    assert Choice(["all"]).kinds == ALL_KINDS
+
+
+@pytest.mark.parametrize("text", ["restart:get:1:after", "outage:blpop:2:waiting", "race:set:1"])
+def test_a_point_is_parsed_as_it_is_printed(text):
+    assert str(parse_point(text)) == text
+    with pytest.raises(ValueError, match="is not a point"):
+        parse_point("kill:get:1:after")
+
+
+def test_faults_also_strike_between_requests_and_while_a_client_waits(redis_server):
+    def work():
+        with RawClient(redis_server.port) as client:
+            client.pipeline([["MULTI"], ["SET", "a", 1], ["EXEC"], ["BLPOP", "jobs", 0.01], ["GET", "a"]])
+
+    moments = ["multi:1", "set:1", "exec:1", "exec:1:after", "blpop:1", "blpop:1:waiting", "get:1"]
+    assert points(work, "restart") == [f"restart:{moment}" for moment in moments]
+
+
+def test_slow_faults_come_once_for_each_shape_or_line(redis_server):
+    client = redis_server.client()
+
+    def work():
+        for number in range(3):
+            client.get(f"cart:{number}")
+        client.get("cart:9")
+        client.get("order:1")
+
+    assert points(work, "outage") == ["outage:get:1", "outage:get:1:after", "outage:get:5"]
+    assert points(work, "late_reply", with_lines=True) == [f"late_reply:get:{n}" for n in (1, 4, 5)]
+    assert len(points(work, "restart")) == 9
+
+
+def test_a_race_needs_another_connection_and_a_write(redis_server):
+    def work():
+        with RawClient(redis_server.port) as one, RawClient(redis_server.port) as other:
+            one.pipeline([["SET", "n", 0], ["GET", "n"], ["SET", "n", 1], ["GET", "a"], ["SET", "own", 1]])
+            other.pipeline([["GET", "n"], ["GET", "a"]])
+
+    assert points(work, "race") == ["race:set:1", "race:set:2"]
+
+
+@pytest.mark.parametrize(
+    ("servers", "kinds"),
+    [
+        (Server(), []),
+        (SentinelGroup(replicas=1, sentinels=0), []),
+        (SentinelGroup(**HOSTED), ["kill", "dead", "frozen", "failover", "readonly"]),
+        (SentinelGroup(**HOSTED | {"endpoint": "close"}), ["kill", "dead", "frozen", "failover"]),
+        (SentinelGroup(endpoint=True), ["kill", "dead", "frozen", "failover"]),
+    ],
+)
+def test_only_faults_that_the_deployment_can_have(servers, kinds):
+    with servers as running, redis.from_url(running.url) as client:
+        found = points(lambda: client.get("a"), "kill", "failover", "dead", "frozen", "readonly")
+    assert found == [f"{kind}:get:1" for kind in kinds]
+
+
+def test_a_restart_keeps_the_data_and_loses_the_scripts(redis_server):
+    client = redis_server.client(**RETRY)
+    sha = client.script_load("return 1")
+    client.set("a", 1, ex=100)
+    with at("restart:get:1"):
+        assert client.get("a") == b"1"
+    assert (client.script_exists(sha), client.ttl("a") > 90) == ([False], True)
+
+
+@on_linux
+@pytest.mark.parametrize("kind", ["restart", "outage", "dead"])
+def test_between_two_requests_the_reply_and_the_end_arrive_together(redis_cluster, kind):
+    with (
+        at(f"{kind}:set:1:after"),
+        socket.create_connection(("127.0.0.1", redis_cluster.node_for("a").port)) as sock,
+    ):
+        sock.sendall(b"SET a 1\r\n")
+        assert sock.recv(100) == b"+OK\r\n"
+        assert select.select([sock], [], [], 0)[0]
+        assert sock.recv(100) == b""
+    assert redis_cluster.node_for("a").run("GET", "a") == b"1"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["outage", "dead", "frozen", "black_hole", "late_reply"])
+@pytest.mark.parametrize("servers", [Cluster(), SentinelGroup(), SentinelGroup(**HOSTED)], ids=type)
+def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
+    with servers as running:
+        port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
+        began_s = time.monotonic()
+        with at(f"{kind}:get:1") as run, RawClient(port, timeout_s=0.2) as client:
+            client.call("SET", "a", 1)
+            with pytest.raises(ConnectionClosedError if kind in ("outage", "dead") else TimeoutError):
+                client.call("GET", "a")
+        assert run.hit is not None
+        assert time.monotonic() - began_s < 30
+        assert all(node.is_up and not node.faults.active for node in running.nodes)
+        assert running.client().get("a") == b"1"
+
+
+def test_servers_may_end_during_an_outage():
+    began_s = time.monotonic()
+    with at("outage:get:1"), Server() as server, pytest.raises(redis.ConnectionError):
+        server.client(**NO_RETRY).get("a")
+    assert time.monotonic() - began_s < 30
+
+
+def test_a_call_of_the_test_waits_for_the_end_of_an_outage(redis_server):
+    with at("outage:set:1:after", 0.05):
+        redis_server.client().set("a", 1)
+        assert redis_server.run("GET", "a") == b"1"
+
+
+@pytest.mark.slow
+def test_servers_in_the_loop_of_the_test_leave_no_socket():
+    async def work():
+        async with SentinelGroup(**HOSTED) as group, group.client(socket_timeout=0.3) as client:
+            await client.set("a", 1)
+
+    assert try_faults(lambda: asyncio.run(work()), "frozen", allow_errors=True).startswith("1 of 1 point")
+    gc.collect()
+
+
+@on_linux
+@pytest.mark.parametrize(("kind", "error"), [("dead", ConnectionRefusedError), ("frozen", TimeoutError)])
+def test_the_old_primary_stays_away(redis_cluster, kind, error):
+    old = redis_cluster.node_for("a")
+    with at(f"{kind}:set:1:after"), RawClient(old.port) as client:
+        client.call("SET", "a", 1)
+        assert redis_cluster.node_for("a").run("GET", "a") == b"1"
+        with pytest.raises(error):
+            socket.create_connection((old.host, old.port), 0.2)
+    assert redis_cluster.replicas_for("a") == [old]
+
+
+def test_a_late_reply_comes_with_the_next_request(redis_server):
+    with at("late_reply:incr:1"), RawClient(redis_server.port) as client:
+        client.send_bytes(b"INCR a\r\nINCR a\r\n")
+        wait_until(lambda: redis_server.run("GET", "a") == b"2")
+        assert not client.has_input()
+        client.send("PING")
+        assert [client.read(3) for _ in range(3)] == [b":1\r\n", b":2\r\n", b"+PONG\r\n"]
+
+
+def test_keys_that_are_due_earlier_expire_too(redis_server):
+    client = redis_server.client()
+    for key, seconds in ("early", 10), ("mine", 20), ("late", 30):
+        client.set(key, 1, ex=seconds)
+    assert points(lambda: (client.get("none"), client.get("mine")), "expiry") == ["expiry:get:2"]
+    with at("expiry:get:1"):
+        assert client.get("mine") is None
+    assert (client.keys(), client.info()["expired_keys"]) == ([b"late"], 2)
+
+
+def test_a_request_that_races_waits_for_its_rival_only(redis_server):
+    with at("race:set:1"), RawClient(redis_server.port) as one, RawClient(redis_server.port) as other:
+        one.send("SET", "a", "one")
+        wait_until(lambda: redis_server.events)
+        other.pipeline([["GET", "b"], ["PING"]])
+        assert other.call("GETSET", "a", "other") == b"$-1\r\n"
+        assert one.read() == b"+OK\r\n"
+    assert redis_server.run("GET", "a") == b"one"
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_replies_about_a_key_are_reversed_alike(redis_server, protocol):
+    client = redis_server.client(protocol=protocol, decode_responses=True)
+    for key in ("h", "other"):
+        client.hset(key, mapping={"a": 1, "b": 2})
+
+    def work():
+        return client.pipeline().hkeys("h").hvals("h").hgetall("h").hkeys("other").execute()
+
+    assert points(work, "reordered") == ["reordered:hkeys:1", "reordered:hkeys:2"]
+    with at("reordered:hkeys:1"):
+        keys, values, both, others = work()
+    assert (keys, values, list(both), others) == (["b", "a"], ["2", "1"], ["b", "a"], ["a", "b"])
+    assert client.hkeys("h") == ["a", "b"]
+
+
+@pytest.mark.parametrize("command", ["SCAN", "SSCAN s", "HSCAN h", "ZSCAN z"])
+def test_a_scan_has_an_empty_page_and_repeats_an_element(redis_server, command):
+    for n in range(200):
+        for words in ("SET k{} 1", "SADD s m{}", "HSET h f{} v", "ZADD z 1 m{}"):
+            redis_server.run(*words.format(n).split())
+
+    def pages():
+        cursor = None
+        while cursor != b"0":
+            cursor, page = client.ask(*command.split(), cursor or 0).items
+            cursor = cursor.value
+            yield [each.value for each in page.items][:: 1 + (command[0] in "HZ")]
+
+    with RawClient(redis_server.port) as client:
+        usual = [each for page in pages() for each in page]
+        with at(f"reordered:{command.split()[0]}:1"):
+            first, *others = pages()
+    found = [each for page in others for each in page]
+    assert (first, set(found), len(found)) == ([], set(usual), len(usual) + 1)
+
+
+@pytest.mark.parametrize(("waits_again", "text"), [(True, "came back"), (False, "did not come back")])
+def test_the_report_says_whether_a_waiting_client_came_back(redis_server, waits_again, text):
+    def test():
+        client = redis_server.client(**(RETRY if waits_again else NO_RETRY))
+        client.blpop("jobs", 0.05)
+        assert not redis_server.events
+
+    with pytest.raises(AssertionError) as failure:
+        try_faults(lambda: (redis_server.reset(), test()), "restart")
+    assert "the server restarts while the client waits in request 1, `BLPOP jobs 0.05`" in str(failure.value)
+    with at("restart:blpop:1:waiting") as run, pytest.raises((AssertionError, redis.ConnectionError)):
+        test()
+    assert list(map(str, run.waiters)) == [f"the client that waited in `BLPOP jobs 0.05` {text}"]
+
+
+def test_a_new_kind_is_given_up_after_three_runs_without_end(redis_server):
+    first = recorded(lambda: [redis_server.client().get("a") for _ in range(5)])
+    runs = Campaign(Choice(["lost_reply", "restart"]), first, 0)
+    for point in runs.next_points():
+        runs.add(Run(point, first.requests, first.requests[0], failure=Failure(Verdict.NO_END, "")))
+    assert runs.summary() == (
+        "8 of 14 points tried in 5 requests; 8 failed; 6 of restart left out after 3 runs without end"
+    )
+
+
+def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypatch):
+    def summary():
+        return try_faults(lambda: client.get("a"), "black_hole", "dead", "kill", "race").splitlines()
+
+    client = redis_server.client(socket_timeout=0.2, **RETRY)
+    monkeypatch.setattr(campaign, "CAN_DROP", False)
+    *needs, weaker, last = summary()
+    assert needs == [
+        "Could not apply without a replica that takes over: kill, dead. Use redis_cluster or redis_sentinel.",
+        "Could not apply without two connections that use one key: race.",
+    ]
+    assert weaker.startswith("A black hole drops packets only on Linux")
+    assert last == "1 of 1 point tried in 1 request; 0 failed"
+
+
+SUITE = """
+import pytest, redis
+
+@pytest.mark.redis_faults("outage", "dead")
+def test_read(redis_server):
+    redis.from_url(redis_server.url).get("a")
+"""
+
+
+@pytest.mark.slow
+def test_the_options_of_pytest(pytester):
+    pytester.makepyfile(test_shop=SUITE)
+    options = ("-q", "-o", "asyncio_default_fixture_loop_scope=function", "--redis-fault-outage=0.5")
+    pytester.runpytest_subprocess(*options).stdout.fnmatch_lines(
+        [
+            "fails when an outage begins just before request 1, `GET a` (test_shop.py:5)",
+            "  replay: pytest test_shop.py::test_read --redis-fault-outage=0.5 --redis-fault-at=outage:get:1",
+            "*= Redis faults =*",
+            "Could not apply without a replica that takes over: dead. Use redis_cluster or redis_sentinel.",
+            "1 of 1 point tried in 1 test.",
+        ]
+    )
