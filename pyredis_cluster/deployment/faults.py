@@ -188,6 +188,8 @@ class NodeFaults:
         """
         if not seconds > 0:
             raise ValueError(f"seconds {seconds}: a black hole lasts longer than 0 s")
+        if client_id is not None and client_id < 1:
+            raise ValueError(f"client_id {client_id}: it is the number that CLIENT ID returns")
         duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
         try:
             return int(self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0)))

@@ -189,8 +189,14 @@ class LoopThread:
             work.close()
             raise
         if (event := self.reserved_until) is not None and not event.is_set():
-            work = _after(event, work)
+            work = self._when_free(work)
         return asyncio.run_coroutine_threadsafe(work, loop)
+
+    async def _when_free(self, work: Coroutine[Any, Any, _T]) -> _T:
+        with contextlib.closing(work):
+            while (event := self.reserved_until) is not None and not event.is_set():
+                await event.wait()
+            return await work
 
     def _serve(self, started: Future[None], direct: bool) -> None:
         with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
@@ -201,12 +207,6 @@ class LoopThread:
                     loop.finalizers = finalizers
                 loop.call_soon(started.set_result, None)
                 loop.run_forever()
-
-
-async def _after(event: asyncio.Event, work: Coroutine[Any, Any, _T]) -> _T:
-    with contextlib.closing(work):
-        await event.wait()
-        return await work
 
 
 def _wait_for(future: Future[Any]) -> None:

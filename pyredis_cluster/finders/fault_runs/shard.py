@@ -166,7 +166,9 @@ class Shard:
 
     def _demote(self, *, closes_clients: bool = True) -> None:
         """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
-        successor = next(each for each in self._replicas if not each.server.replication_roles.primary)
+        successor = next((each for each in self._replicas if each.is_up and not each.is_replica), None)
+        if successor is None:
+            raise MissingError("no replica has taken over")
         self.node.run("REPLICAOF", successor.host, successor.port)
         for kind in ("normal", "pubsub") if closes_clients else ():
             self.node.run("CLIENT", "KILL", "TYPE", kind)
