@@ -22,6 +22,7 @@ def steady_lines(text: str) -> list[str]:
 @pytest.mark.parametrize(
     ("page", "options"), [("cluster-check.md", ["--redis-cluster-check"]), ("faults-at-every-request.md", [])]
 )
+@pytest.mark.long
 def test_the_report_and_the_examples(pytester: pytest.Pytester, page: str, options: list[str]) -> None:
     text = (TASKS / page).read_text("utf-8")
     for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL):

@@ -82,6 +82,7 @@ rules = st.one_of(
     changes=st.lists(st.lists(rules, max_size=6), min_size=1, max_size=6),
     asked=st.lists(st.sampled_from(REQUESTS), min_size=5, max_size=15),
 )
+@pytest.mark.long
 def test_random_rules(real: RawClient, changes: list[list[str]], asked: list[str]) -> None:
     requests = [["ACL", "SETUSER", "u", *words] for words in changes]
     requests += [["ACL", "LIST"], ["ACL", "GETUSER", "u"]]

@@ -32,6 +32,7 @@ def copy_for(port: int, stored: Path, data: Path) -> list[str]:
 
 
 @pytest.mark.parametrize(("release", "name"), [(each, name) for each in RELEASES for name in RELEASES[each]])
+@pytest.mark.long
 def test_opens_whole(release: str, name: str) -> None:
     sample = RELEASES[release][name]
     with place(MOST_NODES) as (port, directory):

@@ -376,6 +376,7 @@ def test_no_module_imports_itself_by_way_of_others(trees: dict[Path, ast.Module]
     assert sorted(str(path.relative_to(ROOT)) for path in graph) == []
 
 
+@pytest.mark.long
 def test_type_checkers_find_unknown_names() -> None:
     """A module's `__getattr__` is hidden from type checkers. Otherwise, they would accept any name."""
     for path in sorted(ROOT.rglob("*.py")):

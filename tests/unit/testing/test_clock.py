@@ -172,6 +172,7 @@ class TestCluster:
             assert all(node.core.ok for node in cluster.nodes if node.is_up)
             assert await client.get("key") == b"value"
 
+    @pytest.mark.long
     async def test_nobody_is_taken_for_dead_in_a_year(self) -> None:
         async with Cluster() as cluster:
             cluster.node_for("key").run("SET", "key", "value", "EX", 365 * DAY_S)
@@ -197,6 +198,7 @@ class TestCluster:
             await cluster.wait_ready()
             assert asleep.is_replica
 
+    @pytest.mark.long
     async def test_faults_of_connections_take_its_time(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             for node in cluster.nodes:

@@ -193,8 +193,8 @@ def test_a_server_with_an_aof_comes_back_with_its_data():
         assert "is killed" in server.story
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("run", [lambda work: asyncio.run(work()), lambda work: virtual_time(work)()])
+@pytest.mark.long
 def test_servers_in_the_loop_of_the_test_may_end_during_a_fault(run):
     async def work():
         async with Cluster() as cluster, cluster.client() as client:

@@ -128,9 +128,9 @@ def test_between_two_requests_the_reply_and_the_end_arrive_together(redis_cluste
     assert redis_cluster.node_for("a").run("GET", "a") == b"1"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["outage", "dead", "frozen", "black_hole", "late_reply"])
 @pytest.mark.parametrize("servers", [Cluster(), SentinelGroup(), SentinelGroup(**HOSTED)], ids=type)
+@pytest.mark.long
 def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
@@ -295,7 +295,7 @@ def test_read(redis_server):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_options_of_pytest(pytester):
     pytester.makepyfile(test_shop=SUITE)
     options = ("-q", "-o", "asyncio_default_fixture_loop_scope=function", "--redis-fault-outage=0.5")

@@ -16,6 +16,7 @@ def outcomes(pytester: pytest.Pytester, source: str, *options: str) -> pytest.Ru
     return pytester.runpytest_subprocess(*OPTIONS, *options)
 
 
+@pytest.mark.long
 def test_each_test_finds_all_as_new(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,

@@ -44,8 +44,8 @@ def picture(node):
     return seen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Server, Cluster])
+@pytest.mark.long
 def test_a_reset_undoes_any_commands(kind):
     with kind(config={"enable-debug-command": "yes", "slowlog-log-slower-than": -1}) as servers:
         nodes = getattr(servers, "nodes", [servers])

@@ -87,7 +87,7 @@ async def failover_events() -> list[tuple[float, str, str]]:
         return [(event.time_s, event.node, event.what) for event in cluster.events]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_seed_has_the_same_events_at_the_same_times() -> None:
     runs = [virtual_time.run(failover_events(), seed=7, unix_time_s=10**9) for _ in range(10)]
     assert runs == runs[:1] * 10
