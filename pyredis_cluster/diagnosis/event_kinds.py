@@ -26,6 +26,7 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "fault_began": ("fault {number} begins: {fault}", "Also has `peer` if only that node is affected."),
     "fault_ended": ("fault {number} ends", "The fault is healed or used up."),
     "request_hit": ("gets request {number}, with {fault}: {request}", "A fault run injects its fault."),
+    "expired_early": ("keys that had up to {seconds} s to live expire", "The fault `expiry` strikes."),
     "endpoint_moved": ("has the endpoint, port {port}", "New connections to the endpoint reach this node."),
     "met": ("meets {peer}", "A cluster node learns of another."),
     "forgot": ("forgets {peer}", "It removes another from its table."),

@@ -77,7 +77,7 @@ def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
     code, text = run_with(tmp_path, "socket.setdefaulttimeout(1)\n" + program, *options)
     report = json.loads((tmp_path / "report.json").read_text())
     assert code == 1
-    assert report["tried"] == report["points"] == 29
+    assert (report["points"], report["tried"], len(report["not_reached"])) == (29, 28, 1)  # Nobody races.
     assert {point.partition(":")[0] for point in report["failed"]} == {"lost_write", "outage", "readonly"}
     assert report["not_applicable"] == ["reshard", "stale_read", "expiry", "reordered"]
     assert "Could not apply without a key in a cluster: reshard. Use " in text

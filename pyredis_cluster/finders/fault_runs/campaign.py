@@ -126,7 +126,7 @@ class Campaign:
             self._obstacles[run.obstacle or "the requests differ from run to run"] += 1
         if run.is_allowed:
             self._allowed_count += 1
-        elif run.failure is not None:
+        elif run.failure is not None and not run.is_void:
             self.failed_count += 1
             self._endless[run.point.fault.kind] += run.failure.verdict is Verdict.NO_END
             equal = self._failures[run.failure.verdict].setdefault(run.likeness, [])

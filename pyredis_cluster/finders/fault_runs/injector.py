@@ -185,8 +185,8 @@ class Injector:
     async def _then_resume(self, work: Coroutine[Any, Any, None]) -> None:
         try:
             await work
-        except NotReachedError:
-            self.run.hit = None
+        except NotReachedError as error:
+            self.run.hit, self.run.obstacle, self.run.is_void = None, str(error), True
         except _OBSTACLES as error:
             if not (self._strike and self._strike.has_happened):
                 self.run.hit, self.run.obstacle = None, f"the servers could not take the fault ({error})"

@@ -58,6 +58,7 @@ class Run:
     `hit` is the request that got the fault, and `line` the place in the user's code that sent it. If the
     fault was not injected, `hit` is None, and `obstacle` may give the reason. `story` has the servers' events
     as lines. `failure` is None if the test passed; `is_allowed` is true if the user accepts that failure.
+    With `is_void`, the run was only delayed by a fault that did not come about, and no failure counts.
     `when` is the moment at which the fault struck, and `waiters` are the clients that only waited then.
     """
 
@@ -69,6 +70,7 @@ class Run:
     story: list[str] = field(default_factory=list)
     failure: Failure | None = None
     is_allowed: bool = False
+    is_void: bool = False
     when: When = When.BEFORE
     waiters: list[Waiter] = field(default_factory=list)
 
@@ -80,6 +82,8 @@ class Run:
     def fail_with(self, error: BaseException, allowed: AllowedErrors) -> None:
         """Record the exception that ended the run, and whether `allowed` accepts it."""
         verdict = _verdict_of(error)
+        if self.failure is not None and verdict is not Verdict.NO_END:
+            return  # The time limit has ended the fault, which has caused this exception.
         lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
         frames = list(traceback.walk_tb(error.__traceback__))
         self.failure = Failure(verdict, "\n".join(lines[:_MOST_LINES]), line_of(reversed(frames)))

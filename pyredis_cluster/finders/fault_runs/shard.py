@@ -16,7 +16,7 @@ from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follo
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.fault_runs.kinds import Fault
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.server.errors import MissingError, StateError
+from pyredis_cluster.server.errors import MissingError
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.node import KnownNode
@@ -118,6 +118,7 @@ class Shard:
 
     def expire_until(self, when_ms: int) -> None:
         """Let all keys expire that would have by that time, but leave the clock, which clients compare."""
+        self.note("expired_early", seconds=round((when_ms - self.node.server.state.keyspace.now_ms) / 1000))
 
         def expire(server: ServerState) -> None:
             for db in server.keyspace.databases:
@@ -143,17 +144,12 @@ class Shard:
 
     async def bring_back(self) -> None:
         """After `replace_primary`, start the node again, as a replica if another has taken over."""
-        await self.start_again([self.node])
+        self.require_running()
+        if not self.node.is_up:
+            await self.node.start()
         if self._replicas and not self._is_cluster:
             self._demote()
         await self.until_whole()
-
-    async def start_again(self, nodes: Sequence[LocalNode]) -> None:
-        """Start those of these nodes that are down."""
-        for node in nodes:
-            self._require_running()
-            if not node.is_up:
-                await node.start()
 
     @contextlib.contextmanager
     def loading(self) -> Iterator[None]:
@@ -254,31 +250,21 @@ class Shard:
             )
         )
 
-    def _require_running(self) -> None:
+    def require_running(self) -> None:
+        """Raise MissingError if the test has ended the servers, or has removed the node."""
         if self.deployment.has_ended or self.node not in self.deployment.nodes:
             raise MissingError("the servers have ended")
 
     async def _until(self, holds: Callable[[], bool]) -> None:
         """Advance the servers' clock in small steps until `holds` returns true."""
         for _ in range(_MOST_STEPS):
-            self._require_running()
+            self.require_running()
             await self.deployment.move_endpoint()
             if holds():
                 return
             await self._clock.advance(_STEP_S)
             await asyncio.sleep(0)
         raise TimeoutError("the nodes did not get ready")
-
-
-def kill_with_data_kept(node: LocalNode) -> None:
-    """Kill a node so that it starts again with all its data, as one with an AOF does. Raises StateError."""
-    server = node.server
-    if not server.config.is_sentinel:
-        if server.background.is_saving:
-            server.background.cancel()
-        if not server.persistence.save():
-            raise StateError(f"the server on {node.address} cannot save its data")
-    node.kill()
 
 
 def _is_suspected(known: KnownNode) -> bool:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.callers import is_application
+from pyredis_cluster.finders.fault_runs.crash import Crash
 from pyredis_cluster.finders.fault_runs.kinds import Fault, When
 from pyredis_cluster.finders.fault_runs.reordering import reordering
-from pyredis_cluster.finders.fault_runs.shard import kill_with_data_kept
 from pyredis_cluster.finders.fault_runs.silence import cork, replies_withheld, vanished
 from pyredis_cluster.finders.fault_runs.waiters import Waiter, waiters_among
 from pyredis_cluster.protocol.slots import key_slot
@@ -40,7 +40,7 @@ _OF_ONE_CLIENT: Final = frozenset(
 
 
 class NotReachedError(Exception):
-    """The request differs from that of the run without a fault, so that the fault makes no sense."""
+    """The run differs from the one without a fault, so that its result says nothing. The text says how."""
 
 
 class Strike:
@@ -58,6 +58,8 @@ class Strike:
         self._is_over = False
         self._woken = asyncio.Event()
         self._is_awaited: Callable[[Session, Arrival | None], bool] = lambda session, arrival: False
+        self._has_come = False
+        """Whether the awaited request has come."""
         self.when = When.BEFORE
         """When the fault has struck. A request that had to wait in one run may get its reply in another."""
         self.has_happened = False
@@ -83,6 +85,7 @@ class Strike:
     def hear(self, session: Session, arrival: Arrival | None) -> None:
         """Called for each later request of the application. `arrival` is None if it gets no faults."""
         if self._is_awaited(session, arrival):
+            self._has_come = True
             self._woken.set()
 
     def end(self) -> None:
@@ -113,7 +116,7 @@ class Strike:
         with replies_withheld(self._session):
             self._traffic.release(self._session)
             if (when := self._arrival.ending) is None:
-                raise NotReachedError
+                raise NotReachedError("the request was within a transaction")
             self.when = when
             # A slow script has to end, and an acknowledged write must not be lost.
             if when is When.AFTER:
@@ -157,7 +160,7 @@ class Strike:
     async def _black_hole(self) -> None:
         self.waiters = waiters_among([self._session])
         if self._session.is_closing:
-            raise NotReachedError
+            raise NotReachedError("the connection was closed")
         faults = NodeFaults(self._shard.node.server)
         number = faults.black_hole(client_id=self._session.id)
         try:
@@ -177,6 +180,8 @@ class Strike:
 
         self._is_awaited = is_rival
         await self._last(_RIVAL_S, holds_client=True)
+        if not self._has_come:
+            raise NotReachedError("no other connection used the key meanwhile")
 
     async def _expiry(self) -> None:
         if (expiry_ms := self._arrival.expiry_ms) is not None:  # Else it has just expired by itself.
@@ -212,8 +217,7 @@ class Strike:
 
     async def _restart(self) -> None:
         self._note_waiters([self._shard.node])
-        kill_with_data_kept(self._shard.node)
-        await self._shard.start_again([self._shard.node])
+        await Crash(self._shard.node).recover()
         await self._shard.until_whole()
 
     async def _outage(self) -> None:
@@ -221,11 +225,12 @@ class Strike:
         # A replica that was back before its primary could be promoted.
         nodes = sorted(shard.deployment.running, key=lambda node: node.is_replica)
         self._note_waiters(nodes)
-        for node in nodes:
-            kill_with_data_kept(node)
+        crashes = list(map(Crash, nodes))
         with self._traffic.servers_away():
             await self._last(self._outage_s)
-            await shard.start_again(nodes)
+            for crash in crashes:
+                shard.require_running()
+                await crash.recover()
             with shard.loading():
                 await self._last(_LOADING_S)
             await shard.until_whole()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -12,7 +13,7 @@ from types import FrameType
 from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Campaign, Choice
 from pyredis_cluster.finders.fault_runs.injector import Injector
 from pyredis_cluster.finders.fault_runs.kinds import KINDS, OUTAGE_S
-from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Run, TookTooLong
+from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Failure, Run, TookTooLong, Verdict
 from pyredis_cluster.finders.fault_runs.points import Point, parse_point
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.loop_thread import SHARED
@@ -35,7 +36,7 @@ def injecting(point: Point | None, limit_s: float | None, choice: Choice | None 
     )
     SHARED.before_stop = injector.cut_short
     try:
-        with connecting_for(point), EVERYWHERE.by(injector), _ended_after(limit_s):
+        with connecting_for(point), EVERYWHERE.by(injector), _ended_after(limit_s, injector):
             try:
                 yield injector.run
             finally:
@@ -65,27 +66,25 @@ def _hold_calls(resumed: asyncio.Event) -> None:
 
 
 @contextlib.contextmanager
-def _ended_after(limit_s: float | None) -> Iterator[None]:
+def _ended_after(limit_s: float | None, injector: Injector) -> Iterator[None]:
     # This uses SIGINT, because Windows has no alarm, and pytest-timeout needs that of other systems.
     main = threading.main_thread()
     if limit_s is None or threading.current_thread() is not main or signal.getsignal(signal.SIGINT) is None:
         yield
         return
-    is_late = threading.Event()
+    is_late, too_long = threading.Event(), f"the run has not ended within {limit_s:.3g} s"
 
     def interrupt() -> None:
         is_late.set()
+        injector.run.failure = Failure(Verdict.NO_END, too_long)  # even if the test swallows the exception
         if hasattr(signal, "pthread_kill") and main.ident is not None:
             signal.pthread_kill(main.ident, signal.SIGINT)
         else:
             signal.raise_signal(signal.SIGINT)
+        injector.cut_short()  # The test may go on to wait for a thread that hangs in the fault.
 
     def interrupted(number: int, frame: FrameType | None) -> None:
-        raise (
-            TookTooLong(f"the run has not ended within {limit_s:.3g} s")
-            if is_late.is_set()
-            else KeyboardInterrupt
-        )
+        raise TookTooLong(too_long) if is_late.is_set() else KeyboardInterrupt
 
     timer = threading.Timer(limit_s, interrupt)
     before = signal.signal(signal.SIGINT, interrupted)
@@ -119,6 +118,8 @@ def try_faults(
     Raises AssertionError with the report if a run fails or no fault applies, and ValueError for a wrong
     argument. Exceptions of the undisturbed run and of a replay are propagated.
     """
+    if inspect.iscoroutinefunction(test):
+        raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
     choice = Choice(kinds, budget, seed, timeout_s, outage_s)
     began_s = real_time.monotonic()
     with injecting(parse_point(at) if at else None, None, choice) as first:

@@ -1,11 +1,13 @@
 """The kinds of faults beyond the default ones: their points, their course, and how they end with the test."""
 
 import asyncio
+import contextlib
 import gc
 import select
 import socket
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -114,6 +116,54 @@ def test_a_restart_keeps_the_data_and_loses_the_scripts(redis_server):
     assert (client.script_exists(sha), client.ttl("a") > 90) == ([False], True)
 
 
+@pytest.mark.parametrize("kind", ["restart", "outage"])
+def test_users_and_settings_outlast_a_restart(redis_server, kind):
+    redis_server.run("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@all")
+    redis_server.run("CONFIG", "SET", "maxmemory", "9mb", "requirepass", "other")
+    client = redis_server.client(username="shop", password="secret", **RETRY)
+    with at(f"{kind}:get:1", 0.01):
+        assert client.get("a") is None
+    assert redis_server.client().config_get("maxmemory") == {"maxmemory": str(9 << 20)}
+    redis_server.reset()
+    assert redis_server.run("ACL", "USERS") == [b"default"]
+
+
+@pytest.mark.slow
+def test_a_request_that_nobody_overtakes_is_no_race(redis_server):
+    def test():
+        redis_server.client(socket_timeout=0.5, **NO_RETRY).set("a", 1)
+        redis_server.client().get("a")
+
+    assert try_faults(test, "race").endswith(
+        "0 failed; 1 not reached, because no other connection used the key meanwhile"
+    )
+
+
+@pytest.mark.slow
+def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
+    def test():
+        with ThreadPoolExecutor() as pool:
+            pool.submit(redis_server.client(socket_timeout=None, **NO_RETRY).get, "a").result()
+
+    with pytest.raises(AssertionError, match=r"no end at(?s:.*)1 failed"):
+        try_faults(test, "black_hole", timeout_s=0.5)
+
+
+@pytest.mark.slow
+def test_a_run_that_swallows_the_time_limit_has_failed(redis_server):
+    def test():
+        with contextlib.suppress(BaseException):
+            redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
+
+    with pytest.raises(AssertionError, match=r"no end:\n +the run has not ended within 0.5 s"):
+        try_faults(test, "black_hole", timeout_s=0.5)
+
+
+def test_an_asynchronous_function_is_refused():
+    with pytest.raises(ValueError, match="the test is asynchronous"):
+        try_faults(asyncio.sleep)
+
+
 @on_linux
 @pytest.mark.parametrize("kind", ["restart", "outage", "dead"])
 def test_between_two_requests_the_reply_and_the_end_arrive_together(redis_cluster, kind):
@@ -196,6 +246,7 @@ def test_keys_that_are_due_earlier_expire_too(redis_server):
     assert points(lambda: (client.get("none"), client.get("mine")), "expiry") == ["expiry:get:2"]
     with at("expiry:get:1"):
         assert client.get("mine") is None
+    assert "keys that had up to 20 s to live expire" in redis_server.story
     assert (client.keys(), client.info()["expired_keys"]) == ([b"late"], 2)
 
 
