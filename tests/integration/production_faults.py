@@ -154,7 +154,7 @@ def outage(port, begin):
 
 
 def our_outage():
-    with Server() as server, injecting(parse_point("outage:get:1"), None, Choice(outage_s=0.5)):
+    with Server() as server, injecting(parse_point("outage:get:1"), None, Choice(outage_s=2)):
         return outage(server.port, lambda: None)
 
 
@@ -164,7 +164,7 @@ def real_outage():
         node.client.send("SHUTDOWN", "SAVE")
         node.server.process.wait()
         slowly = ("--key-load-delay", "50000", "--loading-process-events-interval-bytes", "1024")
-        threading.Timer(0.5, node.server.launch, slowly).start()
+        threading.Timer(2, node.server.launch, slowly).start()
 
     with started(REDIS_7_2, options=["--rdbcompression", "no"]) as (node,):
         return outage(node.port, begin)

@@ -79,6 +79,7 @@ def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
     assert code == 1
     assert (report["points"], report["tried"], len(report["not_reached"])) == (29, 28, 1)  # Nobody races.
     assert {point.partition(":")[0] for point in report["failed"]} == {"lost_write", "outage", "readonly"}
+    assert len(report["passed"] + report["failed"]) == 28
     assert report["not_applicable"] == ["reshard", "stale_read", "expiry", "reordered"]
     assert "Could not apply without a key in a cluster: reshard. Use " in text
 

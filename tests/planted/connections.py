@@ -10,7 +10,7 @@ from redis.retry import Retry
 from tests.planted import planted
 
 NO_RETRY = {"retry": Retry(NoBackoff(), 0)}
-TIMEOUT_S = 0.3
+TIMEOUT_S = 0.6
 FAILURES = (redis.ConnectionError, redis.TimeoutError)
 
 

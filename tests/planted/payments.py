@@ -141,7 +141,7 @@ def two_deposits(servers, deposit):
     first, second = servers.client(), servers.client()
     early = threading.Thread(target=deposit, args=[first])
     early.start()
-    early.join(0.5)  # Undisturbed, the first deposit is over before the second begins.
+    early.join(0.4)  # Undisturbed, the first deposit is over before the second begins.
     deposit(second)
     early.join()
     assert servers.run("GET", "balance") == b"10"

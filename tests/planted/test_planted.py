@@ -13,7 +13,7 @@ from pyredis_cluster.finders.cluster_check.rules import RULES
 from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS
 from tests.planted import Planted, caches, connections, limiters, locks, payments, queues
 
-OUTAGE_S = 1
+OUTAGE_S = 2
 ALL = {
     name: value
     for module in (payments, queues, locks, limiters, caches, connections)

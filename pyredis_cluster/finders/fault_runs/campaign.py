@@ -90,6 +90,7 @@ class Campaign:
         self._obstacles: Counter[str] = Counter()
         self._endless: Counter[str] = Counter()
         self._left_out: Counter[str] = Counter()
+        self._passed: list[Point] = []
         self._allowed_count = 0
         self._repetition: Failure | None = None
 
@@ -131,6 +132,8 @@ class Campaign:
             self._endless[run.point.fault.kind] += run.failure.verdict is Verdict.NO_END
             equal = self._failures[run.failure.verdict].setdefault(run.likeness, [])
             equal.append((self._condition(run), run))
+        elif run.hit is not None:
+            self._passed.append(run.point)
         run.requests = []
 
     def _condition(self, run: Run) -> str:
@@ -171,6 +174,7 @@ class Campaign:
             "tried": self.tried_count,
             "failed": [str(run.point) for _, run in failed],
             "failures": [_as_json(condition, run) for condition, run in failed],
+            "passed": list(map(str, self._passed)),
             "not_reached": self._obstacles,
             "left_out": self._left_out,
             "not_applicable": [kind for kind in self._choice.kinds if kind not in self.possible_kinds],

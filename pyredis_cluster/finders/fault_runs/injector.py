@@ -120,7 +120,7 @@ class Injector:
             self._inject(point, arrival, sent)
         elif sent.moment == point.since:
             self._before(arrival, arrival.shard, self._fall_behind(arrival.shard))
-        elif self._shard and strike and strike.migration is not None and not arrival.follows_ask:
+        elif self._shard and strike and strike.migration is not None and strike.ends_migration(arrival):
             migration, strike.migration = strike.migration, None
             self._before(arrival, self._shard, self._shard.finish_migration(migration))
         else:

@@ -164,14 +164,18 @@ def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list
 
     Each combination of fault, command and key pattern (`cart:*`) is chosen once before any is chosen twice.
     So the requests of a long loop do not crowd out the others. Clients that wait are few, and come first.
+    Beyond the default kinds, whose samples are released, the faults take turns, so that rare ones are tried.
     """
     places = list(range(len(points)))
     random.Random(seed).shuffle(places)
     taken: Counter[object] = Counter()
     ranks = {}
+    takes_turns = any(point.fault.kind not in KINDS for point, _ in points)
     for place in places:
         point, sent = points[place]
         combination = point.fault, point.when, sent.shape
         taken[combination] += 1
-        ranks[place] = taken[combination], point.when is not When.WAITING
+        turn = point.fault, taken[combination]
+        taken[turn] += takes_turns
+        ranks[place] = taken[combination], point.when is not When.WAITING, taken[turn]
     return [points[place][0] for place in sorted(sorted(places, key=ranks.__getitem__)[:budget])]

@@ -69,6 +69,7 @@ class Strike:
         self.waiters: list[Waiter] = []
         self.migration: MigrationSteps[LocalNode] | None = None
         """The migration that `reshard_half` has left open."""
+        self._has_asked = self._has_forgotten = False
 
     async def cause(self, fault: Fault, when: When) -> None:
         """Cause the fault. One that lasts returns after `end`, when it is undone. Raises NotReachedError."""
@@ -87,6 +88,18 @@ class Strike:
         if self._is_awaited(session, arrival):
             self._has_come = True
             self._woken.set()
+
+    def ends_migration(self, arrival: Arrival) -> bool:
+        """Whether the open migration is to be finished before a later request.
+
+        It is, once the client has dealt with the redirection. If the client goes to the target without
+        ASKING, the slot stays open, since the end of the migration would hide that bug.
+        """
+        assert self.migration is not None
+        self._has_asked |= arrival.follows_ask
+        is_redirected = arrival.shard.node is self.migration.target and arrival.keys == self._arrival.keys
+        self._has_forgotten |= is_redirected and not self._has_asked
+        return not (arrival.follows_ask or self._has_forgotten)
 
     def end(self) -> None:
         """Let a fault that lasts end, because the test or its servers have ended."""

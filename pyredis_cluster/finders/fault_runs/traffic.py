@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 _OF_SERVERS: Final = frozenset({b"ping", b"auth", b"client", b"replconf", b"psync", b"sync"})
 """The commands with which replicas and sentinels connect. They are never held."""
+_TO_SENTINELS: Final = _OF_SERVERS | {b"hello", b"subscribe", b"psubscribe"}
+"""A real failover takes seconds, in which a client has subscribed to the news of it."""
 
 
 class Traffic:
@@ -44,7 +46,8 @@ class Traffic:
 
     def holds(self, session: Session, argv: Request) -> bool:
         """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
-        if (self._resumed is None and session is not self.suspended) or argv[0].lower() in _OF_SERVERS:
+        passing = _TO_SENTINELS if session.server.config.is_sentinel else _OF_SERVERS
+        if (self._resumed is None and session is not self.suspended) or argv[0].lower() in passing:
             return False
         session.hold(argv)
         self._held.append(session)

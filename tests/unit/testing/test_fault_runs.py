@@ -12,7 +12,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
-from pyredis_cluster.finders.fault_runs.kinds import KINDS, Fault
+from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS, Fault
 from pyredis_cluster.finders.fault_runs.points import Moment, Sent, parse_point, points_of, sample
 from pyredis_cluster.finders.fault_runs.shard import Shard
 from pyredis_cluster.testing.finding.fault_block import injecting
@@ -171,6 +171,23 @@ def test_resharding(redis_cluster, point, error):
         assert (client.get("a"), client.mget("a", "{a}2")) == (b"1", [b"1", b"2"])
     assert any(f"GET: {error}" in line for line in run.story)
     assert redis_cluster.node_for("a") is not first
+
+
+def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
+    source, target = redis_cluster.node_for("a").client(), redis_cluster.primaries[0].client()
+    source.set("a", 1)
+    with at("reshard_half:get:1"):
+        for client, error in [(source, redis.exceptions.AskError), (target, redis.exceptions.MovedError)] * 2:
+            with pytest.raises(error) as raised:
+                client.get("a")
+            assert raised.type is error
+
+
+def test_a_sample_of_new_kinds_has_the_rare_ones():
+    sent = [Sent(n, Moment(f"c{n}", 1), "", n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
+    sent[99].faults = [Fault.EXPIRY]
+    for seed in range(5):
+        assert "expiry:c100:1" in map(str, sample(list(points_of(sent, ALL_KINDS)), 3, seed))
 
 
 @pytest.mark.parametrize(("waits", "value"), [(False, b"1"), (True, b"2")])

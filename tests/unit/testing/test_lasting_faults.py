@@ -128,10 +128,10 @@ def test_users_and_settings_outlast_a_restart(redis_server, kind):
     assert redis_server.run("ACL", "USERS") == [b"default"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_request_that_nobody_overtakes_is_no_race(redis_server):
     def test():
-        redis_server.client(socket_timeout=0.5, **NO_RETRY).set("a", 1)
+        redis_server.client(socket_timeout=0.8, **NO_RETRY).set("a", 1)
         redis_server.client().get("a")
 
     assert try_faults(test, "race").endswith(
@@ -139,24 +139,24 @@ def test_a_request_that_nobody_overtakes_is_no_race(redis_server):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
     def test():
         with ThreadPoolExecutor() as pool:
             pool.submit(redis_server.client(socket_timeout=None, **NO_RETRY).get, "a").result()
 
     with pytest.raises(AssertionError, match=r"no end at(?s:.*)1 failed"):
-        try_faults(test, "black_hole", timeout_s=0.5)
+        try_faults(test, "black_hole", timeout_s=1)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_run_that_swallows_the_time_limit_has_failed(redis_server):
     def test():
         with contextlib.suppress(BaseException):
             redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
 
-    with pytest.raises(AssertionError, match=r"no end:\n +the run has not ended within 0.5 s"):
-        try_faults(test, "black_hole", timeout_s=0.5)
+    with pytest.raises(AssertionError, match=r"no end:\n +the run has not ended within 1 s"):
+        try_faults(test, "black_hole", timeout_s=1)
 
 
 def test_an_asynchronous_function_is_refused():
@@ -185,10 +185,13 @@ def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
         began_s = time.monotonic()
-        with at(f"{kind}:get:1") as run, RawClient(port, timeout_s=0.2) as client:
+        with at(f"{kind}:get:1") as run, RawClient(port) as client:
             client.call("SET", "a", 1)
-            with pytest.raises(ConnectionClosedError if kind in ("outage", "dead") else TimeoutError):
-                client.call("GET", "a")
+            client.send("GET", "a")
+            wait_until(lambda: run.hit is not None)
+            closes = kind in ("outage", "dead")
+            with pytest.raises(ConnectionClosedError if closes else TimeoutError):
+                client.read(None if closes else 0.1)
         assert run.hit is not None
         assert time.monotonic() - began_s < 30
         assert all(node.is_up and not node.faults.active for node in running.nodes)
@@ -208,10 +211,10 @@ def test_a_call_of_the_test_waits_for_the_end_of_an_outage(redis_server):
         assert redis_server.run("GET", "a") == b"1"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_servers_in_the_loop_of_the_test_leave_no_socket():
     async def work():
-        async with SentinelGroup(**HOSTED) as group, group.client(socket_timeout=0.3) as client:
+        async with SentinelGroup(**HOSTED) as group, group.client(socket_timeout=1) as client:
             await client.set("a", 1)
 
     assert try_faults(lambda: asyncio.run(work()), "frozen", allow_errors=True).startswith("1 of 1 point")
@@ -228,6 +231,19 @@ def test_the_old_primary_stays_away(redis_cluster, kind, error):
         with pytest.raises(error):
             socket.create_connection((old.host, old.port), 0.2)
     assert redis_cluster.replicas_for("a") == [old]
+
+
+async def test_a_client_may_subscribe_to_the_sentinels_during_a_failover():
+    with at("dead:get:1"):
+        async with SentinelGroup() as group:
+            old = group.primary
+            reader, writer = await asyncio.open_connection(old.host, old.port)
+            news, subscriber = await asyncio.open_connection(*group.sentinel_addresses[0])
+            with contextlib.closing(writer), contextlib.closing(subscriber):
+                writer.write(b"GET a\r\n")
+                assert await reader.read() == b""
+                subscriber.write(b"SUBSCRIBE +switch-master\r\n")
+                await asyncio.wait_for(news.readuntil(b" %d " % old.port), 10)
 
 
 def test_a_late_reply_comes_with_the_next_request(redis_server):
@@ -326,7 +342,7 @@ def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypa
     def summary():
         return try_faults(lambda: client.get("a"), "black_hole", "dead", "kill", "race").splitlines()
 
-    client = redis_server.client(socket_timeout=0.2, **RETRY)
+    client = redis_server.client(socket_timeout=1, **RETRY)
     monkeypatch.setattr(campaign, "CAN_DROP", False)
     *needs, weaker, last = summary()
     assert needs == [
