@@ -27,7 +27,7 @@ pytest_plugins = "pytester"
 NO_RETRY = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)}
 RETRY = {
     "retry": redis.retry.Retry(redis.backoff.ConstantBackoff(0.01), 1000),
-    "retry_on_error": [redis.ConnectionError],
+    "retry_on_error": [redis.ConnectionError, redis.TimeoutError],
 }
 HOSTED = {"replicas": 1, "sentinels": 0, "endpoint": True}
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs options of Linux's sockets")
