@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -163,19 +163,25 @@ def sample(points: Sequence[tuple[Point, Sent]], budget: int, seed: int) -> list
     """Choose at most `budget` points, and keep their order. The same seed gives the same sample.
 
     Each combination of fault, command and key pattern (`cart:*`) is chosen once before any is chosen twice.
-    So the requests of a long loop do not crowd out the others. Clients that wait are few, and come first.
-    Beyond the default kinds, whose samples are released, the faults take turns, so that rare ones are tried.
+    So the requests of a long loop do not crowd out the others.
+
+    Samples of the default kinds stay as they were released. With other kinds, each fault gets an equal share,
+    so that rare ones are tried, and within that, clients that wait come first.
     """
     places = list(range(len(points)))
     random.Random(seed).shuffle(places)
+    places = _in_turns(places, lambda at: (points[at][0].fault, points[at][0].when, points[at][1].shape))
+    if any(point.fault.kind not in KINDS for point, _ in points):
+        places.sort(key=lambda at: points[at][0].when is not When.WAITING)
+        places = _in_turns(places, lambda at: points[at][0].fault)
+    return [points[place][0] for place in sorted(places[:budget])]
+
+
+def _in_turns(places: Sequence[int], group_of: Callable[[int], object]) -> list[int]:
+    """The first place of each group, then the second of each, and so on."""
     taken: Counter[object] = Counter()
-    ranks = {}
-    takes_turns = any(point.fault.kind not in KINDS for point, _ in points)
+    turns = {}
     for place in places:
-        point, sent = points[place]
-        combination = point.fault, point.when, sent.shape
-        taken[combination] += 1
-        turn = point.fault, taken[combination]
-        taken[turn] += takes_turns
-        ranks[place] = taken[combination], point.when is not When.WAITING, taken[turn]
-    return [points[place][0] for place in sorted(sorted(places, key=ranks.__getitem__)[:budget])]
+        taken[group := group_of(place)] += 1
+        turns[place] = taken[group]
+    return sorted(places, key=turns.__getitem__)

@@ -185,9 +185,13 @@ def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
 
 def test_a_sample_of_new_kinds_has_the_rare_ones():
     sent = [Sent(n, Moment(f"c{n}", 1), "", n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
-    sent[99].faults = [Fault.EXPIRY]
+    for n in (1, 2):
+        sent.append(Sent(199 + n, Moment("get", n), "", n, [], [Fault.EXPIRY]))
     for seed in range(5):
-        assert "expiry:c100:1" in map(str, sample(list(points_of(sent, ALL_KINDS)), 3, seed))
+        assert list(map(str, sample(list(points_of(sent, ALL_KINDS)), 6, seed)))[4:] == [
+            "expiry:get:1",
+            "expiry:get:2",
+        ]
 
 
 @pytest.mark.parametrize(("waits", "value"), [(False, b"1"), (True, b"2")])
