@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
 from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import State, are_serving, is_ready, state_of, states_of
+from pyredis_cluster.deployment.shapes.provider import Provider, follow
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.protocol.request import hiredis
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
 
@@ -22,10 +22,7 @@ class Replicated(Deployment[MemberT]):
     ) -> None:
         super().__init__(place, [*servers, *sentinels])
         self._sentinels = list(sentinels)
-        self._silent_since_s: float | None = None
-        """Since when the holder of the endpoint has been down or paused."""
-        self._deposed: set[MemberT] = set()
-        """The servers that have missed a promotion, and must follow the new primary when they are back."""
+        self._provider: Provider[MemberT] | None = None
 
     @property
     def servers(self) -> list[MemberT]:
@@ -41,8 +38,7 @@ class Replicated(Deployment[MemberT]):
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers
-        self._silent_since_s = None
-        self._deposed.clear()
+        self._provider = Provider(self.endpoint) if self.endpoint and not self.sentinels else None
         are_replicas = await self._each(servers, _prepare)
         for wanted in (False, True):
             group = [node for node, role in zip(servers, are_replicas, strict=True) if role == wanted]
@@ -97,49 +93,11 @@ class Replicated(Deployment[MemberT]):
         return max(primaries, key=lambda node: (ports.count(node.port), node is holder))
 
     async def _node_for_endpoint(self) -> MemberT | None:
-        """The primary. Without sentinels, this also does a provider's work, and replaces a silent one."""
-        endpoint = self.endpoint
-        assert endpoint is not None
-        if self.sentinels:
-            with contextlib.suppress(MissingError):
-                return await self.primary()
-            return None
-        states = {node: await node.look(state_of) for node in self.servers}
-        awake = {node: state for node, state in states.items() if state and not state.is_paused}
-        holder = endpoint.holder
-        if holder in states and holder not in awake:
-            return await self._replace_silent(awake, endpoint.now_s(), endpoint.down_after_s)
-        self._silent_since_s = None
-        primaries = [node for node in awake if awake[node].primary is None and node not in self._deposed]
-        if not primaries:
-            return None
-        primary = max(primaries, key=lambda node: (node is holder, awake[node].offset))
-        if holder is None:  # The last start with these files has ended before an old primary was back.
-            self._deposed = {node for node in awake if len(primaries) > 1 and node is not primary}
-        await self._bring_into_line(awake, primary)
-        return primary
-
-    async def _replace_silent(
-        self, awake: Mapping[MemberT, State], now_s: float, down_after_s: float
-    ) -> MemberT | None:
-        """Promote the server with the most data, once the primary has been silent for long enough."""
-        if self._silent_since_s is None:
-            self._silent_since_s = now_s
-        if not awake or now_s - self._silent_since_s < down_after_s:
-            return None
-        self._silent_since_s = None
-        new = max(awake, key=lambda node: awake[node].offset)
-        await new.call(_follow, "NO", "ONE")
-        self.place.timeline.add(f"{new.host}:{new.port}", "became_primary")
-        self._deposed = set(self.servers) - {new}
-        await self._bring_into_line(awake, new)
-        return new
-
-    async def _bring_into_line(self, awake: Iterable[MemberT], primary: MemberT) -> None:
-        for node in [each for each in awake if each in self._deposed]:
-            with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
-                await node.call(_follow, primary.host, primary.port)
-                self._deposed.remove(node)
+        if self._provider is not None:
+            return await self._provider.primary_among(self.servers)
+        with contextlib.suppress(MissingError):
+            return await self.primary()
+        return None
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
         """Start another replica of the primary. It may still be copying the data afterwards."""
@@ -149,7 +107,7 @@ class Replicated(Deployment[MemberT]):
                 f"a new server can only follow the primary, which is on port {present.port}"
             )
         node = await self._start_new_node()
-        await node.call(_follow, present.host, present.port)
+        await node.call(follow, present.host, present.port)
         return node
 
     async def remove_node(self, node: MemberT) -> None:
@@ -203,17 +161,10 @@ class Replicated(Deployment[MemberT]):
             return not await new.call(is_replica) and (await old.call(state_of)).is_serving
 
         await until(has_taken_over, limit_s, "the replica is the primary")
-        await new.call(_follow, "NO", "ONE")
-        await self._each([old, *others[1:]], _follow, new.host, new.port)
+        await new.call(follow, "NO", "ONE")
+        await self._each([old, *others[1:]], follow, new.host, new.port)
 
 
 def _prepare(node: LocalNode) -> bool:
     """Prepare a server. Returns whether it will start as a replica."""
     return bool(node.prepare().config.value("replicaof"))
-
-
-def _follow(node: LocalNode, host: str, port: int | str) -> None:
-    """Send REPLICAOF, and keep the role for the next start if the server has a file for that."""
-    node.run("REPLICAOF", host, port)
-    with contextlib.suppress(hiredis.ReplyError):
-        node.run("CONFIG", "REWRITE")

@@ -1,0 +1,69 @@
+"""What a hosted service does for a primary and replicas without sentinels: it replaces a silent primary."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Generic
+
+from pyredis_cluster.deployment.endpoint import Endpoint
+from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.place import MemberT
+from pyredis_cluster.deployment.readiness import State, state_of
+from pyredis_cluster.protocol.request import hiredis
+
+
+class Provider(Generic[MemberT]):
+    """Watches the servers behind an endpoint, from their start until they all start again."""
+
+    def __init__(self, endpoint: Endpoint[MemberT]) -> None:
+        self._endpoint = endpoint
+        self._silent_since_s: float | None = None
+        """Since when the holder of the endpoint has been down or paused."""
+        self._deposed: set[MemberT] = set()
+        """The servers that have missed a promotion, and must follow the new primary when they are back."""
+
+    async def primary_among(self, servers: Sequence[MemberT]) -> MemberT | None:
+        """The server that is to have the endpoint now, which may just have been promoted; None if none is."""
+        states = {node: await node.look(state_of) for node in servers}
+        awake = {node: state for node, state in states.items() if state and not state.is_paused}
+        holder = self._endpoint.holder
+        if holder in states and holder not in awake:
+            return await self._replace_silent(servers, awake)
+        self._silent_since_s = None
+        primaries = [node for node in awake if awake[node].primary is None and node not in self._deposed]
+        if not primaries:
+            return None
+        primary = max(primaries, key=lambda node: (node is holder, awake[node].offset))
+        if holder is None and len(primaries) > 1:  # The last start has ended before an old primary was back.
+            self._deposed = set(servers) - {primary}
+        await self._bring_into_line(awake, primary)
+        return primary
+
+    async def _replace_silent(
+        self, servers: Sequence[MemberT], awake: Mapping[MemberT, State]
+    ) -> MemberT | None:
+        """Promote the server with the most data, once the primary has been silent for long enough."""
+        now_s = self._endpoint.now_s()
+        if self._silent_since_s is None:
+            self._silent_since_s = now_s
+        if not awake or now_s - self._silent_since_s < self._endpoint.down_after_s:
+            return None
+        new = max(awake, key=lambda node: awake[node].offset)
+        await new.call(follow, "NO", "ONE")
+        self._silent_since_s, self._deposed = None, set(servers) - {new}
+        await self._bring_into_line(awake, new)
+        return new
+
+    async def _bring_into_line(self, awake: Iterable[MemberT], primary: MemberT) -> None:
+        for node in [each for each in awake if each in self._deposed]:
+            with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
+                await node.call(follow, primary.host, primary.port)
+                self._deposed.remove(node)
+
+
+def follow(node: LocalNode, host: str, port: int | str) -> None:
+    """Send REPLICAOF, and keep the role for the next start if the server has a file for that."""
+    node.run("REPLICAOF", host, port)
+    with contextlib.suppress(hiredis.ReplyError):
+        node.run("CONFIG", "REWRITE")
