@@ -50,3 +50,8 @@ class OwnModules:
         """Put the dropped module back."""
         assert module.__spec__ is not None
         sys.modules[module.__name__] = module.__spec__.loader_state
+
+
+def put_first() -> None:
+    """Move the finder in front of later import hooks. Each session of pytest adds one."""
+    sys.meta_path[:] = sorted(sys.meta_path, key=lambda finder: not isinstance(finder, OwnModules))

@@ -3,6 +3,8 @@
 The types of the objects that fixtures and `with` blocks give can be imported from here, for annotations:
 
     def test_something(redis_cluster: BlockingCluster) -> None: ...
+
+PYTEST_DONT_REWRITE
 """
 
 from typing import TYPE_CHECKING, Any

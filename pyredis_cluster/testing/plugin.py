@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from pyredis_cluster import own_modules
 from pyredis_cluster.testing.fixtures.ini import (
     FIXTURES,
     add_ini_options,
@@ -60,7 +61,8 @@ _APPLICATION = "pyredis_cluster_application"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Declare the ini options of this plugin."""
+    """Declare the ini options of this plugin. pytest calls this hook first."""
+    own_modules.put_first()
     add_ini_options(parser)
 
 

@@ -133,7 +133,8 @@ assert pyredis_cluster.Server is Server
     python("-c", before + program)
 
 
-def test_one_command_loads_little_and_pytest_rewrites_none_of_it(tmp_path: Path) -> None:
+@pytest.mark.parametrize("before", ["", "import pyredis_cluster"], ids=["pytest_first", "package_first"])
+def test_one_command_loads_little_and_pytest_rewrites_none_of_it(tmp_path: Path, before: str) -> None:
     (tmp_path / "test_user.py").write_text("""
 import sys, pytest
 
@@ -146,7 +147,7 @@ def test_set(redis_server):
     for unused in ("keyspace.types.stream", "persistence.rdb.dump", "sentinel", "scripting", "finders"):
         assert f"pyredis_cluster.{unused}" not in ours
 """)
-    assert "1 passed" in run_pytest("", tmp_path)
+    assert "1 passed" in run_pytest(before, tmp_path)
 
 
 def test_the_plugin_imports_nothing_that_gevent_must_patch_first() -> None:
