@@ -85,8 +85,7 @@ def _is_matter_of_time(step: Step, run: Run) -> bool:
     fault = step.point.fault
     if fault in SLOW and (run.was_only_slow or is_resent(run, step.test.run.requests)):
         return fault is not Fault.RACE
-    locks = {key for sent in run.requests if sent.is_claim for key in sent.keys}
-    return fault is Fault.EXPIRY or bool(run.expired and locks.isdisjoint(run.expired))
+    return fault is Fault.EXPIRY or (bool(run.expired) and not run.has_lock_expired)
 
 
 def _damage(step: Step, run: Run) -> dict[Outcome, str]:

@@ -7,16 +7,19 @@ from typing import Final
 from pyredis_cluster.finders.bug_search.judgement import UNANSWERED, Judgement, Outcome
 from pyredis_cluster.finders.bug_search.plan import Step
 from pyredis_cluster.finders.fault_runs.kinds import SILENT
+from pyredis_cluster.finders.fault_runs.outcomes import Run
 
 _IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
 _OWN_TOKEN: Final = (
     "After a failed SET NX, check whether the key has your own token. Each lock needs a time to live."
 )
 _BROKEN: Final = "Do not take a broken connection for an answer: raise the error, or find out what has run."
-_NEW_PRIMARY: Final = "Ask for the primary again after an error. Give locks a lease that outlasts a failover."
+_NEW_PRIMARY: Final = "Ask for the primary again after an error."
+_LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
 
 _BY_ERROR: Final = {
-    "NoScriptError": "Send the script with EVAL after NOSCRIPT: a new primary may lack what was just loaded.",
+    "NoScriptError": "Send the script with EVAL after NOSCRIPT: the server may lack what was just loaded.",
+    "AskError": "Follow MOVED and ASK: send the request with the cluster client, not to one node.",
     "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
     "ReadOnlyError": "Close the connection after READONLY, and try again.",
 }
@@ -45,7 +48,7 @@ _BY_KIND: Final = {
 }
 
 
-def remedy_for(judgement: Judgement, step: Step) -> str:
+def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
     """The most specific advice that is known."""
     fault = step.point.fault
     classes = judgement.failure.classes if judgement.failure is not None else ()
@@ -55,5 +58,9 @@ def remedy_for(judgement: Judgement, step: Step) -> str:
         return f"If the command may end so, use --fault-allow-exit. Else: {_BY_KIND[fault.kind]}"
     if step.sent.is_claim and fault in UNANSWERED:
         return _OWN_TOKEN
+    if judgement.outcome is Outcome.NO_END and step.subject.moment.command.endswith("subscribe"):
+        return _BY_OUTCOME[Outcome.NOT_BACK]
+    if run.has_lock_expired and (judgement.outcome is Outcome.WRONG_RESULT or "LockError" in classes):
+        return _LEASE
     by_error = next((text for name, text in _BY_ERROR.items() if name in classes), "")
     return by_error or _BY_OUTCOME.get(judgement.outcome) or _BY_KIND[fault.kind]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
@@ -14,12 +15,14 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.bug_search.judgement import Outcome
 from pyredis_cluster.finders.fault_runs.campaign import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.finders.fault_runs.outcomes import without_varying
 
 _MOST_LINES: Final = 6
 _WIDTH: Final = 200
 _INTERRUPTED: Final = "after the interruption"
 _MOST_OF_RETRY: Final = 3
 """A client that retries has the same effect at many lines. Only so many are described in full."""
+_NUMBER: Final = re.compile(r"\d+")
 _ORDER: Final = [outcome.name.lower() for outcome in Outcome]
 _NO_POINT: Final = "No fault was tried, because the options have left no point."
 _OF_SERVER: Final = ("applied_twice", "lost_ttl", "lock_left")
@@ -129,16 +132,11 @@ class Report:
             self.has_failed = True
 
     def __str__(self) -> str:
-        brief = [cases for cases in self._findings if all(case.is_of_retry for case in cases)][
-            _MOST_OF_RETRY:
-        ]
-        full = [cases for cases in self._findings if cases not in brief]
+        full, brief = _full_and_brief(self._findings)
         blocks = ["\n".join(self._lines(number, cases)) for number, cases in enumerate(full, 1)]
-        if brief:
-            lines = (
-                f"   {_heading(case)}: {case.point} in {case.test or 'the command'}" for case, *_ in brief
-            )
-            blocks.append("\n".join(["The client's retry after a lost reply also causes:", *lines]))
+        for title, cases in brief.items():
+            lines = (f"   {_heading(case)}: {case.point} in {case.test or 'the command'}" for case in cases)
+            blocks.append("\n".join([title, *lines]))
         flaky = [f"flaky: {_heading(case)}; replay: {self._replay(case)}" for case, *_ in self._flaky]
         notes = self._notes() if self._findings or not self._known else ()
         ending = [*notes, self._summary(), *self._closing]
@@ -226,6 +224,27 @@ def _grouped(cases: Iterable[Case]) -> list[list[Case]]:
     return sorted(
         groups.values(), key=lambda each: (_ORDER.index(each[0].outcome), each[0].effort[0], -each[0].uses)
     )
+
+
+def _full_and_brief(findings: list[list[Case]]) -> tuple[list[list[Case]], dict[str, list[Case]]]:
+    """The findings to describe in full, and under a title those that only repeat the cause of another."""
+    full: list[list[Case]] = []
+    brief: dict[str, list[Case]] = {}
+    numbers: dict[tuple[str, str], int] = {}
+    retries = 0
+    for cases in findings:
+        case, title = cases[0], ""
+        if case.outcome == "error":
+            likeness = _NUMBER.sub("", without_varying(case.text)), case.advice
+            if (number := numbers.setdefault(likeness, len(full) + 1)) <= len(full):
+                title = f"The error of entry {number} also occurs elsewhere:"
+        elif all(each.is_of_retry for each in cases) and (retries := retries + 1) > _MOST_OF_RETRY:
+            title = "The client's retry after a lost reply also causes:"
+        if title:
+            brief.setdefault(title, []).append(case)
+        else:
+            full.append(cases)
+    return full, brief
 
 
 def _heading(case: Case) -> str:

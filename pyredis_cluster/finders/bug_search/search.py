@@ -166,7 +166,7 @@ class Search:
             is_relapse=failure is not None and failure is run.relapse,
             seen=judgement.seen,
             story=run.story,
-            advice=remedy_for(judgement, step),
+            advice=remedy_for(judgement, step, run),
             effort=[list(Fault).index(step.point.fault), run.when is not When.BEFORE, len(run.requests)],
             uses=self._uses[step.site],
             is_known=self._baseline.has(step.entry),

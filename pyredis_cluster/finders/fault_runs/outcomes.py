@@ -86,9 +86,9 @@ class Failure:
 class Run:
     """The record of one run of a test, with the fault at `point`, or without a fault if that is None.
 
-    `hit` is the request that got the fault. If the
-    fault was not injected, `hit` is None, and `obstacle` may give the reason. `story` has the servers' events
-    as lines. `failure` is None if the test passed; `is_allowed` is true if the user accepts that failure.
+    `hit` is the request that got the fault. If the fault was not injected, `hit` is None, and `obstacle` may
+    give the reason. `story` has the servers' events as lines. `failure` is None if the test passed;
+    `is_allowed` is true if the user accepts that failure.
     With `is_void`, the run was only delayed by a fault that did not come about, and no failure counts.
     `when` is the moment at which the fault struck, and `waiters` are the clients that only waited then.
     """
@@ -124,6 +124,11 @@ class Run:
         failure = self.failure
         is_reported = self.has_side_error and failure is not None and failure.verdict is Verdict.WRONG_RESULT
         return failure is not None and not failure.is_endless and (failure.is_of_connection or is_reported)
+
+    @property
+    def has_lock_expired(self) -> bool:
+        """Whether a key that was taken like a lock has expired while the fault took its time."""
+        return any(sent.is_claim and not self.expired.isdisjoint(sent.keys) for sent in self.requests)
 
     @property
     def likeness(self) -> object:

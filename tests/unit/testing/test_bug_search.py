@@ -118,6 +118,37 @@ def test_the_effects_of_a_retry_are_described_three_times(search):
     result.stdout.no_fnmatch_line("4. *")
 
 
+SCRIPT = """
+def call(client):
+    return client.evalsha(client.script_load("return 1"), 0)
+
+def test_call(retrying):
+    assert call(retrying) == 1
+"""
+
+
+def test_an_error_at_several_lines_is_described_once(search):
+    suite = "".join(SCRIPT.replace("call", f"call{number}") for number in range(3))
+    result = search(suite, "--redis-fault-kinds=restart")["result"]
+    lines = ["1. unexpected error *", "   mend: * after NOSCRIPT*", "The error of entry 1 also occurs *"]
+    result.stdout.fnmatch_lines([*lines, *["   unexpected error at *: restart:* in *"] * 2, "3 findings. *"])
+    result.stdout.no_fnmatch_line("2. *")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("work", "point", "advice"),
+    [
+        ('client.get_node_from_key("a").redis_connection.get("a")', "failover:get:1", "Follow MOVED"),
+        ('with client.lock("a", timeout=5): client.get("a")', "kill:get:1", "Give the lock a lease"),
+    ],
+)
+def test_the_advice_after_a_failover_fits_the_error(search, work, point, advice):
+    suite = f"def test_it(redis_cluster):\n    client = redis_cluster.client()\n    {work}"
+    (finding,) = search(suite, f"--redis-fault-at={point}")["findings"]
+    assert finding["advice"].startswith(advice)
+
+
 def test_steps_of_the_test_are_not_one_operation(search):
     suite = """
     def test_it(plain):
