@@ -184,7 +184,7 @@ class Injector:
         """Hold this request and all others until the coroutine `work` has finished changing `shard`."""
         self._shard, self._prepared = shard, (arrival.argv, execute)
         self._traffic.stop()
-        self._traffic.holds(arrival.session, arrival.argv)
+        self._traffic.hold(arrival.session, arrival.argv)
         self.loop = asyncio.get_running_loop()
         self._task = self.loop.create_task(self._then_resume(work))
 

@@ -49,9 +49,13 @@ class Traffic:
         passing = _TO_SENTINELS if session.server.config.is_sentinel else _OF_SERVERS
         if (self._resumed is None and session is not self.suspended) or argv[0].lower() in passing:
             return False
+        self.hold(session, argv)
+        return True
+
+    def hold(self, session: Session, argv: Request) -> None:
+        """Hold the request, whatever its command, until `release` or `resume`."""
         session.hold(argv)
         self._held.append(session)
-        return True
 
     def release(self, session: Session) -> None:
         """Dispatch the held requests of one client again. They pass the interceptor, which may hold them."""

@@ -13,6 +13,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
+from pyredis_cluster.finders.fault_runs.campaign import Choice
 from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS, Fault
 from pyredis_cluster.finders.fault_runs.points import Moment, Sent, parse_point, points_of, sample
 from pyredis_cluster.finders.fault_runs.shard import Shard
@@ -42,6 +43,16 @@ def report_of(servers, test, *kinds, **options):
     with pytest.raises(AssertionError) as failure:
         try_faults(lambda: (servers.reset(), test()), *kinds, **options)
     return str(failure.value)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
+def test_a_subscription_to_a_sentinel_runs_in_spite_of_its_fault(redis_sentinel, point):
+    with injecting(parse_point(point), None, Choice(outage_s=0.1)) as run:
+        news = redis_sentinel.sentinels[0].client(**NO_RETRY).pubsub()
+        news.subscribe("+switch-master")
+        assert news.get_message(timeout=10)["type"] == "subscribe"
+    assert run.hit is not None
 
 
 def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(redis_cluster):
