@@ -108,6 +108,39 @@ sys.exit(0 if n == ':1' else time.strftime(f"%Y-%m-%dT%H:%M:%S.123Z b is {n}"))
     assert run_with(tmp_path, "ask('RPUSH jobs 1')" + program, *options)[0] == 1
 
 
+def test_the_search_lists_connection_errors_last_and_in_brief(tmp_path):
+    program = """
+stream = socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])).makefile("rwb", 0)
+def send(line):
+    stream.write(line + b"\\r\\n")
+    if not (reply := stream.readline()):
+        raise ConnectionError("closed")
+    return reply
+send(b"SET a 1 EX 60")
+send(b"INCR b")
+assert send(b"EXISTS a") == b":1\\r\\n", "a is gone"
+"""
+    options = ("--standalone", "--find-bugs", "--fault-kinds", "lost_request,restart,expiry")
+    code, text = run_with(tmp_path, program, *options, "--fault-jobs", "2")
+    assert code == 1
+    assert re.search(r"^1\. the command fails at EXISTS a\n(.+\n)+ +AssertionError: a is gone\n", text, re.M)
+    brief = re.findall(r"^   (\w+):\w+:1(:after)?: \w+Error: ", text, re.M)
+    assert brief == [("lost_request", ""), ("restart", ""), ("restart", ":after")]
+    assert "4 findings." in text
+
+
+@pytest.mark.parametrize(("between", "is_lost"), [(0, True), (8, False)])
+def test_a_time_to_live_is_lost_only_if_it_follows_its_write(tmp_path, between, is_lost):
+    program = f"""
+for line in ["SET job 1", *["GET other"] * {between}, "EXPIRE job 60"]:
+    with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])) as sock:
+        sock.sendall(line.encode() + b"\\r\\n")
+        assert sock.recv(99)
+"""
+    _, text = run_with(tmp_path, program, "--standalone", "--find-bugs", "--fault-kinds", "lost_request")
+    assert ("a key loses its time to live" in text, "the command fails" in text) == (is_lost, True)
+
+
 @pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])
 def test_a_cache_of_results_is_a_failure(tmp_path, tool):
     program = "os.path.exists('cached') or ask('GET a'); open('cached', 'w').close()"

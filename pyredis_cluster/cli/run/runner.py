@@ -18,6 +18,7 @@ import click
 from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.run.suite import Suite, copies_of
 from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.finders.bug_search.last_error import last_error
 from pyredis_cluster.finders.callers import Locate, caller_of
 from pyredis_cluster.finders.fault_runs.injector import Injector
 from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict, without_varying
@@ -92,7 +93,11 @@ class Runner:
         if output.is_late:
             run.failure = Failure(Verdict.NO_END, "\n".join([*lines, f"(ended after {limit_s:.3g} s)"]))
         elif exit_code:
-            run.failure = Failure(Verdict.EXIT_CODE, "\n".join([*lines, f"(exit code {exit_code})"]))
+            uncaught = _TIMESTAMP.sub("", last_error(output.lines)).rstrip()
+            if uncaught and usual is not None:  # The report of a search cuts out the middle.
+                lines = [*(line for line in lines if line != uncaught), uncaught]
+            text = "\n".join([*lines, f"(exit code {exit_code})"])
+            run.failure = Failure(Verdict.EXIT_CODE, text, last_error=uncaught)
             run.is_allowed = exit_code in self.allowed_codes
         return run
 

@@ -17,6 +17,8 @@ UNANSWERED: Final = (Fault.LOST_REPLY, Fault.LATE_REPLY)
 """The faults after which a client does not know that its request has run."""
 _SLIPS: Final = frozenset({"TypeError", "AttributeError", "LookupError"})
 """The errors of code that has not expected a key to be missing."""
+_NEAR: Final = 3
+"""So many requests before and after a fault count as one operation, if their callers are unknown."""
 
 
 class Outcome(Enum):
@@ -102,8 +104,11 @@ def _damage(step: Step, run: Run) -> dict[Outcome, str]:
     # Random keys have other names in the run without a fault.
     pairs = zip(reversed(until_fault), reversed(undisturbed.requests[: step.sent.number]), strict=False)
     twins = {key: twin for one, other in pairs for key, twin in _paired_keys(one, other)}
-    expiring = {key for sent in call for key in sent.expiring if undisturbed.left.get(key) is not False}
-    writes = [sent for sent in run.requests[begin:] if sent.has_written]
+    # Where calls are unknown, a time to live that comes much later may depend on work that was not done.
+    reach = len(call) if step.subject.caller.origin else _NEAR
+    near = [sent for sent in call if abs(sent.number - step.subject.number) <= reach]
+    expiring = {key for sent in near for key in sent.expiring if undisturbed.left.get(key) is not False}
+    writes = [sent for sent in run.requests[max(begin, run.hit.number - 1 - reach) :] if sent.has_written]
     for key in (key for sent in writes for key in sent.keys):
         if run.left.get(key) is False and twins.get(key, key) in expiring:
             damage.setdefault(Outcome.LOST_TTL, f"{word_text(key)} is left without a time to live")

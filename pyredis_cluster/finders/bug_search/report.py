@@ -25,6 +25,10 @@ _MOST_OF_RETRY: Final = 3
 _NUMBER: Final = re.compile(r"\d+")
 _ORDER: Final = [outcome.name.lower() for outcome in Outcome]
 _NO_POINT: Final = "No fault was tried, because the options have left no point."
+_OF_BREAKS: Final = (
+    "A connection error ends the command, which is a bug if it should survive the fault."
+    " Replay with --fault-at POINT instead of --find-bugs:"
+)
 _OF_SERVER: Final = ("applied_twice", "lost_ttl", "lock_left")
 _OF_REQUESTS: Final = ("stale_read", "expiry", "race", "reordered")
 _PUBLIC: Final = ("test", "point", "condition", "text", "line", "seen", "story", "advice")
@@ -37,6 +41,7 @@ class Case:
     `site` and `entry` are those of its `Step`. `text` and `line` tell how the test failed, with `is_relapse`
     in the call after the fault. A report shows the case with the least `effort`, and puts first the sites
     that most tests use. `is_of_retry` tells that the client has repeated a request which had run.
+    `break_error` is the error that has ended a command, if that only tells of the broken connection.
     """
 
     outcome: str
@@ -57,6 +62,7 @@ class Case:
     uses: int
     is_known: bool
     is_of_retry: bool
+    break_error: str
     is_confirmed: bool = False
     is_flaky: bool = False
 
@@ -135,8 +141,7 @@ class Report:
         full, brief = _full_and_brief(self._findings)
         blocks = ["\n".join(self._lines(number, cases)) for number, cases in enumerate(full, 1)]
         for title, cases in brief.items():
-            lines = (f"   {_heading(case)}: {case.point} in {case.test or 'the command'}" for case in cases)
-            blocks.append("\n".join([title, *lines]))
+            blocks.append("\n".join([title, *map(_in_one_line, cases)]))
         flaky = [f"flaky: {_heading(case)}; replay: {self._replay(case)}" for case, *_ in self._flaky]
         notes = self._notes() if self._findings or not self._known else ()
         ending = [*notes, self._summary(), *self._closing]
@@ -221,20 +226,24 @@ def _grouped(cases: Iterable[Case]) -> list[list[Case]]:
     groups: dict[tuple[str, str], list[Case]] = {}
     for case in sorted(cases, key=lambda case: (not case.is_confirmed, case.effort)):
         groups.setdefault((case.outcome, case.group), []).append(case)
-    return sorted(
-        groups.values(), key=lambda each: (_ORDER.index(each[0].outcome), each[0].effort[0], -each[0].uses)
-    )
+    return sorted(groups.values(), key=lambda each: _rank(each[0]))
+
+
+def _rank(case: Case) -> tuple[int, ...]:
+    return _ORDER.index(case.outcome), bool(case.break_error), case.effort[0], -case.uses
 
 
 def _full_and_brief(findings: list[list[Case]]) -> tuple[list[list[Case]], dict[str, list[Case]]]:
-    """The findings to describe in full, and under a title those that only repeat the cause of another."""
+    """The findings to describe in full, and under a title those that get one line each."""
     full: list[list[Case]] = []
     brief: dict[str, list[Case]] = {}
     numbers: dict[tuple[str, str], int] = {}
     retries = 0
     for cases in findings:
         case, title = cases[0], ""
-        if case.outcome == "error":
+        if case.break_error:
+            title = _OF_BREAKS
+        elif case.outcome == "error":
             likeness = _NUMBER.sub("", without_varying(case.text)), case.advice
             if (number := numbers.setdefault(likeness, len(full) + 1)) <= len(full):
                 title = f"The error of entry {number} also occurs elsewhere:"
@@ -245,6 +254,12 @@ def _full_and_brief(findings: list[list[Case]]) -> tuple[list[list[Case]], dict[
         else:
             full.append(cases)
     return full, brief
+
+
+def _in_one_line(case: Case) -> str:
+    if case.break_error:
+        return f"   {case.point}: {case.break_error[:_WIDTH]}"
+    return f"   {_heading(case)}: {case.point} in {case.test or 'the command'}"
 
 
 def _heading(case: Case) -> str:

@@ -52,7 +52,8 @@ class Failure:
     """Why a run has failed. `line` is the place in the user's code, if there is one.
 
     `classes` has the names of the exception's class and its bases. `is_of_connection` tells that it is, or
-    was raised because of, a connection error or a timeout.
+    was raised because of, a connection error or a timeout. `last_error` is the line with which the output
+    of a command names its uncaught error.
     """
 
     verdict: Verdict
@@ -60,6 +61,7 @@ class Failure:
     line: str = ""
     classes: frozenset[str] = frozenset()
     is_of_connection: bool = False
+    last_error: str = ""
 
     @classmethod
     def of(cls, error: BaseException) -> Failure:

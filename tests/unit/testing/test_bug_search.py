@@ -7,6 +7,7 @@ import textwrap
 
 import pytest
 
+from pyredis_cluster.finders.bug_search.last_error import last_error
 from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
@@ -68,6 +69,20 @@ def test_a_connection_error_that_reaches_the_caller_is_no_finding(search, body):
     report = search(f"def test_it(plain):\n    {body}")
     assert (report["result"].ret, report["tried"], report["findings"]) == (0, 2, [])
     report["result"].stdout.fnmatch_lines(["The client does not retry: it sent 0 of 1 lost request again*"])
+
+
+@pytest.mark.parametrize(
+    ("output", "error"),
+    [
+        ("Traceback:\n  File x\nredis.ConnectionError: closed", "redis.ConnectionError: closed"),
+        ("Error: read ECONNRESET\n    at f {\n  errno: -104\n}\n\nNode.js v20.1.0", "Error: read ECONNRESET"),
+        ("x.RedisException: a\n\tat f\nCaused by: IOException: b\n\tat g", "Caused by: IOException: b"),
+        ("Unhandled error event: Error: connect ECONNREFUSED\n    at f\na job was lost", ""),
+        ("Traceback:\n  File x\nAssertionError", ""),
+    ],
+)
+def test_the_error_that_ends_an_output(output, error):
+    assert last_error(output.splitlines()) == error
 
 
 def test_the_report(search):

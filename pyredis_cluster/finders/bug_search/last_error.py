@@ -1,0 +1,26 @@
+"""Reads the uncaught error from the output of a command. It orders and groups findings, and drops none."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+_OF_TRACE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
+"""Matches the lines that Node and Java print after an error."""
+_ERROR: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
+_OF_CONNECTION: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
+
+
+def last_error(lines: Sequence[str]) -> str:
+    """The line of the error with which the output ends, apart from a stack trace; empty if there is none.
+
+    An error that other output follows was only logged.
+    """
+    last = next((line for line in reversed(lines) if not _OF_TRACE.match(line)), "")
+    return last if _ERROR.search(last) else ""
+
+
+def reads_like_break(error: str) -> bool:
+    """Whether the line of an error tells of a lost connection or a timeout."""
+    return "Assertion" not in error and bool(_OF_CONNECTION.search(error))
