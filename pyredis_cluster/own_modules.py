@@ -15,6 +15,9 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
+_WITH_REDIS_PY = "pyredis_cluster.testing.clients"
+"""This package is imported again, so that clients raise the errors of the redis-py that the test now has."""
+
 
 class OwnModules:
     """Finds the modules of `package`. It must come first in `sys.meta_path`."""
@@ -33,6 +36,8 @@ class OwnModules:
         return PathFinder.find_spec(fullname, path) if path is not None else None
 
     def _imported(self, fullname: str) -> ModuleType | None:
+        if fullname.startswith(_WITH_REDIS_PY):
+            return None
         module = self._package
         for name in fullname.split(".")[1:]:
             # A dropped module is still an attribute of its package.

@@ -133,6 +133,18 @@ assert pyredis_cluster.Server is Server
     python("-c", before + program)
 
 
+def test_clients_are_of_the_redis_py_that_was_imported_last() -> None:
+    program = """
+import sys, unittest.mock, pyredis_cluster
+for _ in range(2):
+    with unittest.mock.patch.dict(sys.modules), pyredis_cluster.Server() as server:
+        import redis
+        with server.client() as client:
+            assert isinstance(client, redis.Redis) and client.ping()
+"""
+    python("-c", program)
+
+
 @pytest.mark.parametrize("before", ["", "import pyredis_cluster"], ids=["pytest_first", "package_first"])
 def test_one_command_loads_little_and_pytest_rewrites_none_of_it(tmp_path: Path, before: str) -> None:
     (tmp_path / "test_user.py").write_text("""
