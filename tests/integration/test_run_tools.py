@@ -123,9 +123,12 @@ assert send(b"EXISTS a") == b":1\\r\\n", "a is gone"
     options = ("--standalone", "--find-bugs", "--fault-kinds", "lost_request,restart,expiry")
     code, text = run_with(tmp_path, program, *options, "--fault-jobs", "2")
     assert code == 1
-    assert re.search(r"^1\. the command fails at EXISTS a\n(.+\n)+ +AssertionError: a is gone\n", text, re.M)
+    assert re.search(r"^2\. the command fails at EXISTS a\n(.+\n)+ +AssertionError: a is gone\n", text, re.M)
     brief = re.findall(r"^   (\w+):\w+:1(:after)?: \w+Error: ", text, re.M)
-    assert brief == [("lost_request", ""), ("restart", ""), ("restart", ":after")]
+    assert brief == [("lost_request", ""), ("restart", "")]
+    assert re.search(
+        r"^1\. .*\n +when the server restarts just after(.+\n)+ +mend: +The server was back", text, re.M
+    )
     assert "4 findings." in text
 
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from pyredis_cluster.finders.bug_search.judgement import UNANSWERED, Judgement, Outcome
+from pyredis_cluster.finders.bug_search.last_error import reads_like_break
 from pyredis_cluster.finders.bug_search.plan import Step
-from pyredis_cluster.finders.fault_runs.kinds import SILENT
+from pyredis_cluster.finders.fault_runs.kinds import SILENT, Fault
 from pyredis_cluster.finders.fault_runs.outcomes import Run
 
 _IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
@@ -50,17 +52,23 @@ _BY_KIND: Final = {
 
 def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
     """The most specific advice that is known."""
-    fault = step.point.fault
-    classes = judgement.failure.classes if judgement.failure is not None else ()
-    if judgement.outcome is Outcome.NO_END and fault in SILENT:
+    fault, outcome, failure = step.point.fault, judgement.outcome, judgement.failure
+    last_error = failure.last_error if failure is not None else ""
+    classes = {*(failure.classes if failure is not None else ()), *re.findall(r"\w+", last_error)}
+    if outcome is Outcome.NO_END and fault in SILENT:
         return "Set timeouts for reading and connecting: in redis-py, socket_timeout."
-    if judgement.outcome is Outcome.EXIT_CODE:
-        return f"If the command may end so, use --fault-allow-exit. Else: {_BY_KIND[fault.kind]}"
     if step.sent.is_claim and fault in UNANSWERED:
         return _OWN_TOKEN
-    if judgement.outcome is Outcome.NO_END and step.subject.moment.command.endswith("subscribe"):
+    if outcome is Outcome.NO_END and step.subject.moment.command.endswith("subscribe"):
         return _BY_OUTCOME[Outcome.NOT_BACK]
-    if run.has_lock_expired and (judgement.outcome is Outcome.WRONG_RESULT or "LockError" in classes):
+    if run.has_lock_expired and (outcome is Outcome.WRONG_RESULT or "LockError" in classes):
         return _LEASE
-    by_error = next((text for name, text in _BY_ERROR.items() if name in classes), "")
-    return by_error or _BY_OUTCOME.get(judgement.outcome) or _BY_KIND[fault.kind]
+    if advice := next(
+        (text for name, text in _BY_ERROR.items() if name in classes), _BY_OUTCOME.get(outcome)
+    ):
+        return advice
+    if run.has_restarted_unseen and reads_like_break(last_error):
+        return "The server was back before the next request. Check an idle connection before use, or retry."
+    if fault is Fault.LOST_REPLY and not step.sent.has_written:
+        return _BROKEN
+    return _BY_KIND[fault.kind]

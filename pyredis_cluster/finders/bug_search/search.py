@@ -174,7 +174,7 @@ class Search:
             uses=self._uses[step.site],
             is_known=self._baseline.has(step.entry),
             is_of_retry=bool(resent) and step.point.fault in UNANSWERED and judgement.outcome in _OF_RETRY,
-            break_error=_break_error(step, judgement),
+            break_error=_break_error(step, run, judgement),
         )
 
 
@@ -188,11 +188,11 @@ def _hang_of(step: Step) -> object:
     return SILENT if fault in SILENT else fault if fault in SLOW else (step.site, fault)
 
 
-def _break_error(step: Step, judgement: Judgement) -> str:
+def _break_error(step: Step, run: Run, judgement: Judgement) -> str:
     """The error that has ended a command, if it only tells of the broken connection; else empty."""
     error = judgement.failure.last_error if judgement.failure is not None else ""
     is_plain = judgement.outcome is Outcome.EXIT_CODE and step.point.fault.kind in _BREAKS
-    return error if is_plain and reads_like_break(error) else ""
+    return error if is_plain and reads_like_break(error) and not run.has_restarted_unseen else ""
 
 
 def _group_of(step: Step, run: Run, judgement: Judgement) -> str:
@@ -202,7 +202,7 @@ def _group_of(step: Step, run: Run, judgement: Judgement) -> str:
         return "silence"
     if outcome is Outcome.NOT_BACK:
         return next(each.request.split()[0] for each in run.waiters if each.missing)
-    if _break_error(step, judgement):
+    if _break_error(step, run, judgement):
         return f"{step.point.fault.kind} {run.when.name}"  # Clients take another path for each of these.
     if failure is not None and outcome in (Outcome.NO_RECOVERY, Outcome.EXIT_CODE):
         return without_varying(failure.last_error or failure.text)

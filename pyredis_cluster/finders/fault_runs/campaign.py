@@ -293,8 +293,10 @@ def is_resent(run: Run, undisturbed: Sequence[Sent]) -> bool:
             else []
         )
 
+    if run.hit is None or run.was_only_slow:  # A client that has got its reply makes a new request.
+        return False
     now, usual = distances_in(run.requests), distances_in(undisturbed)
-    return run.hit is not None and (len(now) > len(usual) or now[:1] == [0] != usual[:1])
+    return len(now) > len(usual) or now[:1] == [0] != usual[:1]
 
 
 def obstacle_of(run: Run) -> str:

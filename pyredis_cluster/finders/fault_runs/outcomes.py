@@ -10,7 +10,7 @@ from enum import Enum
 from typing import Final
 
 from pyredis_cluster.finders.callers import CLIENT_LIBRARIES, line_of
-from pyredis_cluster.finders.fault_runs.kinds import When
+from pyredis_cluster.finders.fault_runs.kinds import Fault, When
 from pyredis_cluster.finders.fault_runs.points import Point, Sent
 from pyredis_cluster.finders.fault_runs.waiters import Waiter
 
@@ -126,6 +126,11 @@ class Run:
         failure = self.failure
         is_reported = self.has_side_error and failure is not None and failure.verdict is Verdict.WRONG_RESULT
         return failure is not None and not failure.is_endless and (failure.is_of_connection or is_reported)
+
+    @property
+    def has_restarted_unseen(self) -> bool:
+        """Whether the server has restarted between two requests, so that none of them was lost."""
+        return self.point is not None and self.point.fault is Fault.RESTART and self.when is When.AFTER
 
     @property
     def has_lock_expired(self) -> bool:

@@ -164,6 +164,21 @@ def test_the_advice_after_a_failover_fits_the_error(search, work, point, advice)
     assert finding["advice"].startswith(advice)
 
 
+def test_a_request_after_a_late_reply_is_no_repetition(search):
+    suite = """
+    def work(client):
+        end_s = time.monotonic() + 0.1
+        client.incr("polls")
+        if time.monotonic() > end_s:
+            client.incr("polls")
+
+    def test_it(plain):
+        work(plain)
+    """
+    report = search(suite, "--redis-fault-at=late_reply:incrby:1", "--redis-fault-outage=0.2")
+    assert (report["tried"], report["findings"]) == (1, [])
+
+
 def test_steps_of_the_test_are_not_one_operation(search):
     suite = """
     def test_it(plain):
