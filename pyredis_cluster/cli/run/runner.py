@@ -18,7 +18,7 @@ import click
 from pyredis_cluster.cli.printable import printable
 from pyredis_cluster.cli.run.suite import Suite, copies_of
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.finders.bug_search.last_error import last_error
+from pyredis_cluster.finders.bug_search.last_error import classes_in, last_error
 from pyredis_cluster.finders.callers import Locate, caller_of
 from pyredis_cluster.finders.fault_runs.injector import Injector
 from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict, without_varying
@@ -97,7 +97,7 @@ class Runner:
             if uncaught and usual is not None:  # The report of a search cuts out the middle.
                 lines = [*(line for line in lines if line != uncaught), uncaught]
             text = "\n".join([*lines, f"(exit code {exit_code})"])
-            run.failure = Failure(Verdict.EXIT_CODE, text, last_error=uncaught)
+            run.failure = Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
             run.is_allowed = exit_code in self.allowed_codes
         return run
 

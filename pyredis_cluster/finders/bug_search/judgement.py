@@ -7,6 +7,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import word_text
+from pyredis_cluster.finders.bug_search.last_error import reads_like_break
 from pyredis_cluster.finders.bug_search.plan import Step
 from pyredis_cluster.finders.fault_runs.campaign import is_resent
 from pyredis_cluster.finders.fault_runs.kinds import SLOW, Fault
@@ -15,6 +16,8 @@ from pyredis_cluster.finders.fault_runs.points import Sent
 
 UNANSWERED: Final = (Fault.LOST_REPLY, Fault.LATE_REPLY)
 """The faults after which a client does not know that its request has run."""
+_BREAKS: Final = ("lost_request", "lost_reply", "restart", "outage", "black_hole", "late_reply")
+"""The kinds that make any client without retries raise a connection error."""
 _SLIPS: Final = frozenset({"TypeError", "AttributeError", "LookupError"})
 """The errors of code that has not expected a key to be missing."""
 _NEAR: Final = 3
@@ -36,11 +39,15 @@ class Outcome(Enum):
 
 
 class Judgement(NamedTuple):
-    """The outcome of a run, the failure of its test if that matters, and what the servers have seen."""
+    """The outcome of a run, the failure of its test if that matters, and what the servers have seen.
+
+    `break_error` is the error that has ended a command, if that only tells of the broken connection.
+    """
 
     outcome: Outcome
     failure: Failure | None
     seen: list[str]
+    break_error: str
 
 
 def judge(step: Step, run: Run) -> Judgement | None:
@@ -52,7 +59,14 @@ def judge(step: Step, run: Run) -> Judgement | None:
         outcome = next(iter(damage))
     if outcome is None:
         return None
-    return Judgement(outcome, failure, [*damage.values(), *(away if outcome is Outcome.NOT_BACK else ())])
+    seen = [*damage.values(), *(away if outcome is Outcome.NOT_BACK else ())]
+    return Judgement(outcome, failure, seen, _break_error(step, run) if outcome is Outcome.EXIT_CODE else "")
+
+
+def _break_error(step: Step, run: Run) -> str:
+    error = run.failure.last_error if run.failure is not None else ""
+    is_expected = step.point.fault.kind in _BREAKS and not run.has_restarted_unseen
+    return error if is_expected and reads_like_break(error) else ""
 
 
 def _of_test(step: Step, run: Run, *, is_away: bool) -> tuple[Outcome | None, Failure | None]:

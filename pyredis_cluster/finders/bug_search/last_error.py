@@ -10,6 +10,16 @@ _OF_TRACE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
 """Matches the lines that Node and Java print after an error."""
 _ERROR: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
 _OF_CONNECTION: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
+_CLASS: Final = re.compile(r"\w+(?:Error|Exception)\b")
+_BASES: Final = {"MovedError": "AskError", "LockNotOwnedError": "LockError"}
+"""The base classes in redis-py for which there is advice."""
+_BY_CODE: Final = {
+    "NOSCRIPT": "NoScriptError",
+    "READONLY": "ReadOnlyError",
+    "MOVED": "MovedError",
+    "ASK": "AskError",
+}
+"""redis-py's classes for the codes that other clients leave in the text of an error."""
 
 
 def last_error(lines: Sequence[str]) -> str:
@@ -19,6 +29,12 @@ def last_error(lines: Sequence[str]) -> str:
     """
     last = next((line for line in reversed(lines) if not _OF_TRACE.match(line)), "")
     return last if _ERROR.search(last) else ""
+
+
+def classes_in(error: str) -> frozenset[str]:
+    """The names of the exception classes that the line of an error stands for, with their known bases."""
+    names = {*_CLASS.findall(error), *(_BY_CODE[word] for word in error.split() if word in _BY_CODE)}
+    return frozenset(names | {_BASES.get(name, name) for name in names})
 
 
 def reads_like_break(error: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 from pyredis_cluster.finders.bug_search.judgement import UNANSWERED, Judgement, Outcome
@@ -38,7 +37,7 @@ _BY_KIND: Final = {
     "lost_write": "Send WAIT on the connection of the write, and repeat both if no replica has it.",
     "reshard": "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN.",
     "stale_read": "Read your own writes from the primary.",
-    "restart": "Load scripts again after NOSCRIPT, and subscribe again. " + _BROKEN,
+    "restart": _BROKEN,
     "outage": "Retry for longer, in a worker for ever. Treat LOADING like a lost connection.",
     "black_hole": "Close a connection after a timeout. " + _BROKEN,
     "late_reply": "Close a connection whose reply you no longer wait for.",
@@ -48,13 +47,14 @@ _BY_KIND: Final = {
     "reordered": "Sort. Scan until the cursor is 0, and collect into a set.",
     **dict.fromkeys(("kill", "failover", "dead", "frozen"), _NEW_PRIMARY),
 }
+_AFTER_RESTART: Final = {"evalsha": "Load scripts again after NOSCRIPT.", "subscribe": "Subscribe again."}
+"""Further advice if the test uses a command with this in its name."""
 
 
 def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
     """The most specific advice that is known."""
     fault, outcome, failure = step.point.fault, judgement.outcome, judgement.failure
-    last_error = failure.last_error if failure is not None else ""
-    classes = {*(failure.classes if failure is not None else ()), *re.findall(r"\w+", last_error)}
+    classes, last_error = (failure.classes, failure.last_error) if failure is not None else ((), "")
     if outcome is Outcome.NO_END and fault in SILENT:
         return "Set timeouts for reading and connecting: in redis-py, socket_timeout."
     if step.sent.is_claim and fault in UNANSWERED:
@@ -71,4 +71,8 @@ def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
         return "The server was back before the next request. Check an idle connection before use, or retry."
     if fault is Fault.LOST_REPLY and not step.sent.has_written:
         return _BROKEN
+    if fault is Fault.RESTART:
+        commands = [sent.moment.command for sent in step.test.run.requests]
+        lost = [text for name, text in _AFTER_RESTART.items() if any(name in each for each in commands)]
+        return " ".join([*lost, _BY_KIND[fault.kind]])
     return _BY_KIND[fault.kind]

@@ -41,7 +41,7 @@ class Case:
     `site` and `entry` are those of its `Step`. `text` and `line` tell how the test failed, with `is_relapse`
     in the call after the fault. A report shows the case with the least `effort`, and puts first the sites
     that most tests use. `is_of_retry` tells that the client has repeated a request which had run.
-    `break_error` is the error that has ended a command, if that only tells of the broken connection.
+    `seen` and `break_error` are those of its `Judgement`.
     """
 
     outcome: str

@@ -9,7 +9,6 @@ from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.bug_search.judgement import UNANSWERED, Judgement, Outcome, judge
-from pyredis_cluster.finders.bug_search.last_error import reads_like_break
 from pyredis_cluster.finders.bug_search.plan import Step, Test, plan_of, steps_of
 from pyredis_cluster.finders.bug_search.remedies import remedy_for
 from pyredis_cluster.finders.bug_search.report import Case, Results
@@ -30,8 +29,6 @@ _MOST_ENDLESS: Final = 3
 _MOST_WAITS: Final = 3
 """An impatient search gives up a slow kind after so many runs that have really waited."""
 _OF_RETRY: Final = (Outcome.WRONG_RESULT, Outcome.APPLIED_TWICE)
-_BREAKS: Final = ("lost_request", "lost_reply", "restart", "outage", "black_hole", "late_reply")
-"""The kinds that make any client without retries raise a connection error."""
 _WAIT_S: Final = 0.9
 _UNREPEATABLE: Final = "the test fails when it is repeated without a fault"
 
@@ -174,7 +171,7 @@ class Search:
             uses=self._uses[step.site],
             is_known=self._baseline.has(step.entry),
             is_of_retry=bool(resent) and step.point.fault in UNANSWERED and judgement.outcome in _OF_RETRY,
-            break_error=_break_error(step, run, judgement),
+            break_error=judgement.break_error,
         )
 
 
@@ -188,13 +185,6 @@ def _hang_of(step: Step) -> object:
     return SILENT if fault in SILENT else fault if fault in SLOW else (step.site, fault)
 
 
-def _break_error(step: Step, run: Run, judgement: Judgement) -> str:
-    """The error that has ended a command, if it only tells of the broken connection; else empty."""
-    error = judgement.failure.last_error if judgement.failure is not None else ""
-    is_plain = judgement.outcome is Outcome.EXIT_CODE and step.point.fault.kind in _BREAKS
-    return error if is_plain and reads_like_break(error) and not run.has_restarted_unseen else ""
-
-
 def _group_of(step: Step, run: Run, judgement: Judgement) -> str:
     """Cases with the same outcome and group are one finding."""
     outcome, failure = judgement.outcome, judgement.failure
@@ -202,7 +192,7 @@ def _group_of(step: Step, run: Run, judgement: Judgement) -> str:
         return "silence"
     if outcome is Outcome.NOT_BACK:
         return next(each.request.split()[0] for each in run.waiters if each.missing)
-    if _break_error(step, run, judgement):
+    if judgement.break_error:
         return f"{step.point.fault.kind} {run.when.name}"  # Clients take another path for each of these.
     if failure is not None and outcome in (Outcome.NO_RECOVERY, Outcome.EXIT_CODE):
         return without_varying(failure.last_error or failure.text)

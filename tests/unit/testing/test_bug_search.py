@@ -7,7 +7,7 @@ import textwrap
 
 import pytest
 
-from pyredis_cluster.finders.bug_search.last_error import last_error
+from pyredis_cluster.finders.bug_search.last_error import classes_in, last_error
 from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
@@ -83,6 +83,19 @@ def test_a_connection_error_that_reaches_the_caller_is_no_finding(search, body):
 )
 def test_the_error_that_ends_an_output(output, error):
     assert last_error(output.splitlines()) == error
+
+
+@pytest.mark.parametrize(
+    ("error", "classes"),
+    [
+        ("redis.exceptions.MovedError: 866 127.0.0.1:7001", {"MovedError", "AskError"}),
+        ("redis.exceptions.LockNotOwnedError: Cannot release a lock", {"LockNotOwnedError", "LockError"}),
+        ("ReplyError: NOSCRIPT No matching script.", {"ReplyError", "NoScriptError"}),
+        ("Error: the TASK is lost", set()),
+    ],
+)
+def test_the_classes_of_an_error_in_an_output(error, classes):
+    assert classes_in(error) == classes
 
 
 def test_the_report(search):
@@ -164,12 +177,30 @@ def test_the_advice_after_a_failover_fits_the_error(search, work, point, advice)
     assert finding["advice"].startswith(advice)
 
 
+@pytest.mark.parametrize(
+    ("before", "advice"), [("pass", "Do not take"), ('plain.register_script("return 1")()', "Load scripts")]
+)
+def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search, before, advice):
+    suite = f"""
+    def store(client):
+        with contextlib.suppress(redis.ConnectionError):
+            return client.set("a", 1)
+
+    def test_it(plain):
+        {before}
+        assert store(plain)
+    """
+    (finding,) = search(suite, "--redis-fault-at=restart:set:1")["findings"]
+    assert finding["advice"].startswith(advice)
+
+
 def test_a_request_after_a_late_reply_is_no_repetition(search):
     suite = """
+    RUNS = itertools.count()
+
     def work(client):
-        end_s = time.monotonic() + 0.1
         client.incr("polls")
-        if time.monotonic() > end_s:
+        if next(RUNS):  # The delay has made another poll due.
             client.incr("polls")
 
     def test_it(plain):
