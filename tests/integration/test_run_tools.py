@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import subprocess
 import sys
 from pathlib import Path
 
@@ -142,6 +143,23 @@ for line in ["SET job 1", *["GET other"] * {between}, "EXPIRE job 60"]:
 """
     _, text = run_with(tmp_path, program, "--standalone", "--find-bugs", "--fault-kinds", "lost_request")
     assert ("a key loses its time to live" in text, "the command fails" in text) == (is_lost, True)
+
+
+@pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])
+def test_a_bug_of_ours_keeps_what_was_found(tmp_path, tool):
+    broken = """
+from pyredis_cluster.cli.main import main
+from pyredis_cluster.finders.fault_runs.strike import Strike
+Strike._late_reply = lambda strike: {}["bug"]
+raise SystemExit(main())
+"""
+    options = ("run", "--standalone", tool, "--fault-kinds", "lost_reply,late_reply")
+    command = (sys.executable, "-Sc", CLIENT + "assert ask('INCR a') == ':1'")
+    words = (sys.executable, "-c", broken, *options, "--", *command)
+    done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 1
+    assert "--fault-at lost_reply:incr:1" in done.stderr
+    assert "KeyError: 'bug'\nThis is a bug of pyredis-cluster, at the point late_reply:incr:1." in done.stderr
 
 
 @pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])

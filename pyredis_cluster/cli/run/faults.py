@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -31,11 +30,17 @@ async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None
             campaign.add(await runner.quietly(own, point, campaign.limit_for(point)))
             advance()
 
-    with contextlib.suppress(InterruptedRunError):
+    replay = "the same command line with --fault-at {}".format
+    try:
         await runner.in_jobs(suite, len(campaign.plan), work)
         for point in campaign.later_runs():
             campaign.add(await runner.quietly(suite, point, campaign.limit_for(point)))
-    replay = "the same command line with --fault-at {}".format
+    except InterruptedRunError:
+        pass
+    except Exception:
+        if campaign.failed_count:
+            complain("\n" + campaign.report(replay))
+        raise
     complain("\n" + campaign.report(replay, campaign.notes(for_run=True)))
     _write(json_path, json.dumps(campaign.as_json(), indent=2) + "\n")
     return -suite.command.interrupted_by or int(bool(campaign.failed_count) or campaign.has_tried_nothing)

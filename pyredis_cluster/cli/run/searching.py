@@ -57,6 +57,10 @@ class BugSearch:
             await self.runner.in_jobs(suite, len(search.plan), work)
         except InterruptedRunError:
             search.results.interrupt()
+        except Exception as error:
+            if not search.results.tried:  # There is nothing to report, as when further nodes do not start.
+                raise
+            search.results.abort(error)
         report = Report(search.results, _replay, for_run=True)
         report.save(self.json_path, self.baseline)
         complain(f"\n{report}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import textwrap
+import traceback
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field
@@ -74,7 +75,10 @@ class Case:
 
 @dataclass(slots=True)
 class Results:
-    """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry."""
+    """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
+
+    `errors` has the traceback of each exception that has ended the search; with xdist there may be several.
+    """
 
     tests: int = 0
     requests: int = 0
@@ -87,11 +91,20 @@ class Results:
     not_reached: Counter[str] = field(default_factory=Counter)
     left_out: Counter[str] = field(default_factory=Counter)
     cases: list[Case] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
 
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""
+        self._leave_out_rest(_INTERRUPTED)
+
+    def abort(self, error: Exception) -> None:
+        """Count the remaining points as left out because our own code has raised `error`."""
+        self.errors.append("".join(traceback.format_exception(error)).rstrip())
+        self._leave_out_rest("after the error")
+
+    def _leave_out_rest(self, reason: str) -> None:
         done = self.tried + self.not_reached.total() + self.left_out.total()
-        self.left_out[_INTERRUPTED] = max(self.points - done, 1)
+        self.left_out[reason] = max(self.points - done, 1)
 
     @property
     def is_interrupted(self) -> bool:
@@ -121,7 +134,7 @@ class Report:
         self._flaky = _grouped(case for case in new if (case.outcome, case.group) not in certain)
         self._known = _grouped(case for case in results.cases if case.is_known)
         self._closing: list[str] = []
-        self.has_failed = bool(self._findings) or not results.tried
+        self.has_failed = bool(self._findings or results.errors) or not results.tried
         """Whether the exit code must be 1."""
 
     def save(self, json_path: Path | None, baseline: Baseline) -> None:
@@ -132,7 +145,7 @@ class Report:
                 json_path.write_text(json.dumps(self._as_json(), indent=2) + "\n", "utf-8")
             if baseline.updates and self._results.tried:
                 self._closing.append(baseline.save(case.entry for case in self._results.cases))
-                self.has_failed = False
+                self.has_failed = bool(self._results.errors)
         except OSError as error:
             self._closing.append(f"A file was not written: {error}")
             self.has_failed = True
@@ -142,6 +155,9 @@ class Report:
         blocks = ["\n".join(self._lines(number, cases)) for number, cases in enumerate(full, 1)]
         for title, cases in brief.items():
             blocks.append("\n".join([title, *map(_in_one_line, cases)]))
+        blocks += [
+            f"An error in pyredis-cluster has ended the search:\n{each}" for each in self._results.errors
+        ]
         flaky = [f"flaky: {_heading(case)}; replay: {self._replay(case)}" for case, *_ in self._flaky]
         notes = self._notes() if self._findings or not self._known else ()
         ending = [*notes, self._summary(), *self._closing]
@@ -174,7 +190,7 @@ class Report:
         if not results.requests:
             yield NO_REQUESTS
             return
-        if not results.tried:
+        if not (results.tried or results.errors):
             yield CACHED_RESULTS if results.not_reached else _NO_POINT
         if results.breaks:
             verb = "retries" if 2 * results.retries > results.breaks else "does not retry"
@@ -207,6 +223,7 @@ class Report:
             **{name: list(map(self._described, groups)) for name, groups in lists.items()},
             "failed": [case.point for cases in self._findings for case in cases],
             **{name: getattr(results, name) for name in numbers},
+            "errors": results.errors,
             "not_applicable": [
                 kind for kind in dict.fromkeys(results.chosen) if kind not in results.possible
             ],

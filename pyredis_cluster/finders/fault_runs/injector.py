@@ -201,6 +201,10 @@ class Injector:
                     if self.run.is_void
                     else f"the servers could not take the fault ({error})"
                 )
+        except Exception as error:
+            error.add_note(f"This is a bug of pyredis-cluster, at the point {self.run.point}.")
+            self.run.own_error = error
+            raise
         finally:
             self._traffic.suspended = None
             self._traffic.resume()

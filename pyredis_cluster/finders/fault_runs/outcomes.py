@@ -119,6 +119,8 @@ class Run:
     """Why the test has failed when it was called again with the same fixtures, after the fault."""
     keeps_connections: bool = False
     """Whether that call has used a connection of the first."""
+    own_error: Exception | None = None
+    """The exception with which our own code has failed during the fault."""
 
     @property
     def has_told_of_fault(self) -> bool:

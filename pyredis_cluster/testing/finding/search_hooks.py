@@ -117,8 +117,10 @@ class SearchHooks:
         with Progress(self._config, len(search.plan)) as progress, _without_warnings():
             try:
                 at_once(search.work(self._attempt, progress.advance))
-            except KeyboardInterrupt:
+            except (KeyboardInterrupt, pytest.exit.Exception):
                 search.results.interrupt()
+            except Exception as error:
+                search.results.abort(error)
             finally:
                 self._side_errors.end()
 
@@ -133,6 +135,8 @@ class SearchHooks:
             partial(self._before_call, item, limit_s - self._choice.waiting_s(point)),
         )
         self._attempts.run(item, attempt)
+        if attempt.run.own_error is not None:  # pytest has taken it for a failure of the test.
+            raise attempt.run.own_error
         if len(attempt.reports) < 3 and attempt.error is not None:
             attempt.run.fail_with(attempt.error, allowed=False)
             attempt.run.obstacle = "a fixture fails after an earlier fault"

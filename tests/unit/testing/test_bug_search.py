@@ -8,6 +8,7 @@ import textwrap
 import pytest
 
 from pyredis_cluster.finders.bug_search.last_error import classes_in, last_error
+from pyredis_cluster.finders.fault_runs.strike import Strike
 from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
@@ -389,6 +390,18 @@ def test_ctrl_c_prints_what_was_found(search):
     result = search(suite, "--redis-fault-kinds=lost_reply")["result"]
     assert result.ret == pytest.ExitCode.INTERRUPTED
     result.stdout.fnmatch_lines(["1. wrong result *", "*after the interruption."])
+
+
+@pytest.mark.parametrize("options", [(), ("--redis-baseline=known.txt", "--redis-baseline-update")])
+def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeypatch, options):
+    async def late_reply(strike):
+        raise KeyError("bug")
+
+    monkeypatch.setattr(Strike, "_late_reply", late_reply)
+    report = search(PAY, "--redis-fault-kinds=lost_reply,late_reply", *options)
+    assert (report["result"].ret, report["tried"], report["outcomes"]) == (1, 1, ["wrong_result"])
+    lines = ["An error in pyredis-cluster *", "KeyError: 'bug'", "* at the point late_reply:incrby:1."]
+    report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error."])
 
 
 @pytest.mark.long
