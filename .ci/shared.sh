@@ -2,6 +2,36 @@
 
 supported_pythons=(3.11 3.12 3.13 3.14 3.14t 3.15)
 
+say() { printf '\n=== %s (after %d s)\n' "$*" "$SECONDS"; }
+
+# step TITLE COMMAND...: runs the command in a subshell. A failure is noted in $work for `report_failures`, and the run goes on.
+step() {
+    local log code
+    log=$(mktemp -p "$work")
+    say "$1"
+    # On the left of `||`, a function would go on after its first error.
+    set +e
+    { (set -e; "${@:2}"); } > >(tee "$log") 2>&1
+    code=$?
+    set -e
+    # A process that the command has left behind may keep `tee` alive.
+    timeout 5 tail -s 0.05 --pid $! -f /dev/null || true
+    [ "$code" = 0 ] || echo "$log $1" >>"$work/failed"
+}
+
+# Repeats the errors and the last lines of each failed step, since often only the end of a long output is kept. Fails if there is one.
+report_failures() {
+    local log title
+    [ -f "$work/failed" ] || return 0
+    while read -r log title; do
+        say "FAILED: $title"
+        { head -n -15 "$log" | grep -a -A3 -E '^E  |^ *(FAILED|ERROR|PASSED)' | tail -n 40 || true; tail -n 15 "$log"; } | cut -c -200
+    done <"$work/failed"
+    say "The steps that have failed"
+    cut -d ' ' -f 2- "$work/failed"
+    return 1
+}
+
 # within SECONDS COMMAND...: runs the command. If it takes longer, it is ended, and has failed.
 within() {
     local code=0

@@ -60,6 +60,21 @@ def test_only_marked_tests_are_repeated(selected: str, code: int, said: str, tmp
     assert said in result.stdout.splitlines()
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="CI runs on Linux")
+def test_the_output_ends_with_the_errors_of_failed_steps(tmp_path: Path) -> None:
+    script = """
+    . "$0"; work=$1
+    broken() { echo "FAILED test_it"; seq 100; false; echo "went on"; }
+    step good true; report_failures
+    step early broken; step hidden false >/dev/null & wait $!; step last echo "the end"; report_failures
+    """
+    command = ["bash", "-euo", "pipefail", "-c", script, TESTS.parent / ".ci/shared.sh", tmp_path]
+    result = subprocess.run(command, capture_output=True, text=True)
+    report = result.stdout.partition("the end")[2].splitlines()
+    assert (result.returncode, report[-2:]) == (1, ["early", "hidden"]), result
+    assert {"FAILED test_it", "50", "100", "went on"}.intersection(report) == {"FAILED test_it", "100"}
+
+
 def test_no_test_with_the_seed_of_the_run_may_be_repeated() -> None:
     texts = [path.read_text("utf-8") for path in TESTS.glob("integration/test_*.py")]
     seeded = [text for text in texts if "import SEED" in text]
