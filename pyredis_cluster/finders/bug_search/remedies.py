@@ -7,6 +7,7 @@ from typing import Final
 from pyredis_cluster.finders.bug_search.judgement import UNANSWERED, Judgement, Outcome
 from pyredis_cluster.finders.bug_search.last_error import reads_like_break
 from pyredis_cluster.finders.bug_search.plan import Step
+from pyredis_cluster.finders.fault_runs.campaign import is_resent
 from pyredis_cluster.finders.fault_runs.kinds import SILENT, Fault
 from pyredis_cluster.finders.fault_runs.outcomes import Run
 
@@ -17,9 +18,15 @@ _OWN_TOKEN: Final = (
 _BROKEN: Final = "Do not take a broken connection for an answer: raise the error, or find out what has run."
 _NEW_PRIMARY: Final = "Ask for the primary again after an error."
 _LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
+_POPPED: Final = "A popped element is lost with its reply. Keep it until it is done, as LMOVE and XACK allow."
+_POPS: Final = ("pop", "popmin", "popmax")
+"""The endings of the commands that remove what they return."""
 
 _BY_ERROR: Final = {
-    "NoScriptError": "Send the script with EVAL after NOSCRIPT: the server may lack what was just loaded.",
+    "NoScriptError": (
+        "Send the script with EVAL after NOSCRIPT: a restart or a failover loses even one that was just"
+        " loaded. If the script is a library's, repeat the call."
+    ),
     "AskError": "Follow MOVED and ASK: send the request with the cluster client, not to one node.",
     "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
     "ReadOnlyError": "Close the connection after READONLY, and try again.",
@@ -59,6 +66,9 @@ def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
         return "Set timeouts for reading and connecting: in redis-py, socket_timeout."
     if step.sent.is_claim and fault in UNANSWERED:
         return _OWN_TOKEN
+    has_popped = step.sent.has_written and step.sent.moment.command.endswith(_POPS)
+    if has_popped and fault is Fault.LOST_REPLY and outcome in (Outcome.WRONG_RESULT, Outcome.APPLIED_TWICE):
+        return _POPPED
     if outcome is Outcome.NO_END and step.subject.moment.command.endswith("subscribe"):
         return _BY_OUTCOME[Outcome.NOT_BACK]
     if run.has_lock_expired and (outcome is Outcome.WRONG_RESULT or "LockError" in classes):
@@ -69,7 +79,7 @@ def remedy_for(judgement: Judgement, step: Step, run: Run) -> str:
         return advice
     if run.has_restarted_unseen and reads_like_break(last_error):
         return "The server was back before the next request. Check an idle connection before use, or retry."
-    if fault is Fault.LOST_REPLY and not step.sent.has_written:
+    if fault is Fault.LOST_REPLY and not (step.sent.has_written and is_resent(run, step.test.run.requests)):
         return _BROKEN
     if fault is Fault.RESTART:
         commands = [sent.moment.command for sent in step.test.run.requests]

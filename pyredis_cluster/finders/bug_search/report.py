@@ -145,6 +145,8 @@ class Report:
                 json_path.write_text(json.dumps(self._as_json(), indent=2) + "\n", "utf-8")
             if baseline.updates and self._results.tried:
                 self._closing.append(baseline.save(case.entry for case in self._results.cases))
+                if self._results.is_interrupted or self._results.errors:
+                    self._closing.append("The search has ended early, so update the baseline again.")
                 self.has_failed = bool(self._results.errors)
         except OSError as error:
             self._closing.append(f"A file was not written: {error}")
@@ -154,7 +156,7 @@ class Report:
         full, brief = _full_and_brief(self._findings)
         blocks = ["\n".join(self._lines(number, cases)) for number, cases in enumerate(full, 1)]
         for title, cases in brief.items():
-            blocks.append("\n".join([title, *map(_in_one_line, cases)]))
+            blocks.append("\n".join([title, *map(self._in_one_line, cases)]))
         blocks += [
             f"An error in pyredis-cluster has ended the search:\n{each}" for each in self._results.errors
         ]
@@ -184,6 +186,11 @@ class Report:
         for name, text in rows.items():
             if text:
                 yield f"   {name + ':':8}{textwrap.indent(text, ' ' * 11).lstrip()}"
+
+    def _in_one_line(self, case: Case) -> str:
+        if case.break_error:
+            return f"   {case.point}: {case.break_error[:_WIDTH]}"
+        return f"   {_heading(case)}; replay: {self._replay(case)}"
 
     def _notes(self) -> Iterator[str]:
         results = self._results
@@ -271,12 +278,6 @@ def _full_and_brief(findings: list[list[Case]]) -> tuple[list[list[Case]], dict[
         else:
             full.append(cases)
     return full, brief
-
-
-def _in_one_line(case: Case) -> str:
-    if case.break_error:
-        return f"   {case.point}: {case.break_error[:_WIDTH]}"
-    return f"   {_heading(case)}: {case.point} in {case.test or 'the command'}"
 
 
 def _heading(case: Case) -> str:

@@ -141,7 +141,7 @@ def test_the_effects_of_a_retry_are_described_three_times(search):
     lines = [
         "3. wrong result *",
         "The client's retry *",
-        *["   wrong result at *: lost_reply:incrby:1 in *"] * 2,
+        *["   wrong result at *; replay: *=lost_reply:incrby:1"] * 2,
     ]
     result.stdout.fnmatch_lines([*lines, "5 findings. *"])
     result.stdout.no_fnmatch_line("4. *")
@@ -160,7 +160,9 @@ def test_an_error_at_several_lines_is_described_once(search):
     suite = "".join(SCRIPT.replace("call", f"call{number}") for number in range(3))
     result = search(suite, "--redis-fault-kinds=restart")["result"]
     lines = ["1. unexpected error *", "   mend: * after NOSCRIPT*", "The error of entry 1 also occurs *"]
-    result.stdout.fnmatch_lines([*lines, *["   unexpected error at *: restart:* in *"] * 2, "3 findings. *"])
+    result.stdout.fnmatch_lines(
+        [*lines, *["   unexpected error at *; replay: *=restart:*"] * 2, "3 findings. *"]
+    )
     result.stdout.no_fnmatch_line("2. *")
 
 
@@ -192,6 +194,28 @@ def test_the_advice_after_a_restart_names_scripts_only_if_there_are_some(search,
         assert store(plain)
     """
     (finding,) = search(suite, "--redis-fault-at=restart:set:1")["findings"]
+    assert finding["advice"].startswith(advice)
+
+
+@pytest.mark.parametrize(
+    ("client", "call", "point", "advice"),
+    [
+        ("plain", 'incr("a")', "incrby", "Do not take"),
+        ("retrying", 'incr("a")', "incrby", "The request may have run"),
+        ("retrying", 'lpop("jobs")', "lpop", "A popped element"),
+    ],
+)
+def test_the_advice_after_a_lost_reply(search, client, call, point, advice):
+    suite = f"""
+    def work(client):
+        with contextlib.suppress(redis.ConnectionError):
+            return int(client.{call})
+
+    def test_it({client}):
+        {client}.rpush("jobs", 1, 2)
+        assert work({client}) == 1
+    """
+    (finding,) = search(suite, f"--redis-fault-at=lost_reply:{point}:1")["findings"]
     assert finding["advice"].startswith(advice)
 
 
@@ -402,6 +426,7 @@ def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeyp
     assert (report["result"].ret, report["tried"], report["outcomes"]) == (1, 1, ["wrong_result"])
     lines = ["An error in pyredis-cluster *", "KeyError: 'bug'", "* at the point late_reply:incrby:1."]
     report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error."])
+    assert ("update the baseline again" in str(report["result"].stdout)) == bool(options)
 
 
 @pytest.mark.long
