@@ -26,6 +26,7 @@ _MOST_OF_RETRY: Final = 3
 _NUMBER: Final = re.compile(r"\d+")
 _ORDER: Final = [outcome.name.lower() for outcome in Outcome]
 _NO_POINT: Final = "No fault was tried, because the options have left no point."
+_NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
 _OF_BREAKS: Final = (
     "A connection error ends the command, which is a bug if it should survive the fault."
     " Replay with --fault-at POINT instead of --find-bugs:"
@@ -77,10 +78,12 @@ class Case:
 class Results:
     """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
 
+    `not_passed` counts the tests that have sent requests, but were left out after their first run.
     `errors` has the traceback of each exception that has ended the search; with xdist there may be several.
     """
 
     tests: int = 0
+    not_passed: int = 0
     requests: int = 0
     points: int = 0
     tried: int = 0
@@ -195,7 +198,7 @@ class Report:
     def _notes(self) -> Iterator[str]:
         results = self._results
         if not results.requests:
-            yield NO_REQUESTS
+            yield _NONE_PASSED if results.not_passed else NO_REQUESTS
             return
         if not (results.tried or results.errors):
             yield CACHED_RESULTS if results.not_reached else _NO_POINT

@@ -169,6 +169,7 @@ class SearchHooks:
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Write the files, and let the run fail if there are findings or nothing was tried."""
+        self._results.not_passed += len(self._items) - len(self._tests)
         if hasattr(session.config, "workeroutput"):
             session.config.workeroutput[_OUTPUT] = self._results.export()
         elif session.exitstatus <= pytest.ExitCode.TESTS_FAILED and not session.config.option.collectonly:

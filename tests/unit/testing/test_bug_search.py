@@ -99,6 +99,11 @@ def test_the_classes_of_an_error_in_an_output(error, classes):
     assert classes_in(error) == classes
 
 
+def test_failed_tests_are_not_taken_for_tests_without_requests(search):
+    result = search('def test_it(plain): assert plain.get("a")')["result"]
+    result.stdout.fnmatch_lines(["No fault was tried, because none of the tests * has passed."])
+
+
 def test_the_report(search):
     report = search(PAY + PAY.replace("def test_pay", "def test_again").partition("\n\n")[2])
     assert report["result"].ret == 1
