@@ -16,7 +16,7 @@ from pyredis_cluster.finders.bug_search.rules import RULES
 from pyredis_cluster.finders.bug_search.rules.rule import Level
 from pyredis_cluster.finders.fault_runs.campaign import CACHED_RESULTS, NO_REQUESTS, notes_on
 from pyredis_cluster.finders.fault_runs.engine import DIFFERING
-from pyredis_cluster.finders.fault_runs.kinds import CALL_KINDS
+from pyredis_cluster.finders.fault_runs.kinds import CALL_KINDS, Fault
 from pyredis_cluster.printable import printable
 
 _MOST_LINES: Final = 6
@@ -97,13 +97,11 @@ class Report:
         if RULES[case.rule].level is Level.WARNING:
             rows = {"at": ", ".join(self._some(sites)), "example": case.condition}
         else:
-            # The first event is the request.
-            events = [line.strip() for line in case.story[1:] if not line.endswith(" is stopped")]
             rows = {
                 "when": case.condition.removeprefix("when "),
                 "then": "\n".join(case.seen),
                 "output" if self._for_run else "test": _result(case),
-                "events": "\n".join(_shortened(events)),
+                "events": "\n".join(_shortened(_events(case))),
                 "also at": ", ".join(self._some(sites[1:])),
             }
         rows |= {"fix": case.advice, "replay": self._replay(case)}
@@ -199,6 +197,13 @@ def _heading(case: Case) -> str:
     rule = RULES[case.rule]
     place = f" at {case.site}{f', in {case.function}' if case.function else ''}" * (rule.level is Level.ERROR)
     return f"{case.level} {rule.name}: {rule.title}{place}"
+
+
+def _events(case: Case) -> list[str]:
+    if case.point.startswith(Fault.OUTAGE.kind):
+        return []  # Their times would mislead, because the client's pauses were skipped.
+    _request, *events = case.story or [""]
+    return [line.strip() for line in events if not line.endswith(" is stopped")]
 
 
 def _result(case: Case) -> str:

@@ -58,13 +58,10 @@ class Search(Engine[Case]):
         self._tests = tests
         choice, only = request.choice, request.only
         steps = [step for test in tests for step in steps_of(test, choice.kinds if only is None else ())]
-        plan = (
-            plan_of(steps, choice.seed)
-            if only is None
-            else []
-            if only.is_of_call
-            else _steps_at(only, [(each, each.run) for each in tests])
-        )
+        if only is None:
+            plan = plan_of(steps, choice.seed)
+        else:
+            plan = [] if only.is_of_call else _steps_at(only, [(each, each.run) for each in tests])
         self.results = Results(
             tests=len(tests),
             requests=sum(len(test.run.requests) for test in tests),
@@ -221,7 +218,7 @@ class Search(Engine[Case]):
             text=run.quote(failure.text) if failure is not None else "",
             line=failure.line if failure is not None else "",
             seen=run.quote(match.seen).splitlines(),
-            story=[] if evidence.fault is Fault.OUTAGE else run.story,  # Its times lack the skipped pauses.
+            story=run.story,
             advice=match.advice or rule.advice,
             effort=[list(Fault).index(step.point.fault), run.when is not When.BEFORE, len(run.requests)],
             shows_in_test=bool(failure)

@@ -14,6 +14,7 @@ from pyredis_cluster.finders.races.outcomes import is_like
 from pyredis_cluster.finders.races.schedule import Exchange, Turn
 from pyredis_cluster.finders.races.stage import Play, Stage
 
+NOT_SERIAL: Final = "their two calls fail or hang even one after the other"
 _MOST_PAUSES: Final = 8
 _WAITS: Final = ("bl", "br", "bz", "xread")
 
@@ -21,7 +22,7 @@ Located = tuple[Turn, Exchange]
 
 
 class NotSerialError(Exception):
-    """The calls fail or hang even one after the other, so that they show nothing."""
+    """The calls have no serial outcome to compare with. The message says why."""
 
 
 @dataclass(frozen=True)
@@ -110,7 +111,9 @@ async def find_race(stage: Stage, usual_errors: Sequence[bool]) -> Race | None:
         for first in (0, 1):
             play = await stage.play([first], is_serial=True)
             if play.is_stuck or (play.actors[first].error is not None and not usual_errors[first]):
-                raise NotSerialError
+                raise NotSerialError(NOT_SERIAL)
+            if play.has_stragglers:
+                raise NotSerialError("their calls leave background tasks that use Redis")
             serial[first].append(play)
 
     await play_serially()

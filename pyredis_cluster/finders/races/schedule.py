@@ -64,6 +64,8 @@ class Schedule:
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
         self.is_abandoned = False
+        self.has_stragglers = False
+        """Whether a task that a call has left behind has sent a request. It does not wait for a turn."""
         self.stop_at = -1
         """The number of turns after which the calls are abandoned, for a look at their stacks."""
         self._waiting: dict[int, bytes] = dict.fromkeys(range(count), b"")
@@ -74,7 +76,8 @@ class Schedule:
     def take_turn(self, actor: int, payload: bytes = b"", caller: Caller = UNKNOWN) -> bool:
         """Whether a call may now start, or send `payload`. If not, ask again later. Raises Abandoned."""
         last = self.turns[-1] if self.turns else None
-        if actor in self._ended:  # A task that the call has left behind.
+        if actor in self._ended:
+            self.has_stragglers = True
             return True
         if last is not None and last.actor == actor and payload and not last.payload:
             last.payload, last.caller = payload, caller  # The start and the first request are one turn.

@@ -85,6 +85,7 @@ class Play:
     actors: list[Actor]
     changes: States
     is_stuck: bool
+    has_stragglers: bool
 
     def exchanges_of(self, actor: int, part: slice = slice(None)) -> list[tuple[Turn, Exchange]]:
         """The requests of one call in a part of the turns."""
@@ -116,7 +117,8 @@ class Stage:
             is_stuck = schedule.is_abandoned or not has_ended
         finally:
             self.journal.schedule, schedule.is_abandoned = None, True
-        return Play(schedule.turns, actors, self.in_loop(self.journal.loop, self.journal.changes), is_stuck)
+        changes = self.in_loop(self.journal.loop, self.journal.changes)
+        return Play(schedule.turns, actors, changes, is_stuck, schedule.has_stragglers)
 
     def undo(self) -> None:
         """Return to the state before the first play."""

@@ -16,12 +16,11 @@ from pyredis_cluster.finders.fault_runs.points import Point
 from pyredis_cluster.finders.fault_runs.tracer import Tracer
 from pyredis_cluster.finders.races.gates import GATE
 from pyredis_cluster.finders.races.invocations import invocation_of, rewinder_of
-from pyredis_cluster.finders.races.pairs import NotSerialError, find_race
+from pyredis_cluster.finders.races.pairs import NOT_SERIAL, NotSerialError, find_race
 from pyredis_cluster.finders.races.texts import report_of
 from pyredis_cluster.testing.finding.interleavings import stage_for
 
 _PATIENCE_S: Final = 1.5
-_NOT_SERIAL: Final = "their two calls fail or hang even one after the other"
 
 
 class PairTracer(Tracer):
@@ -70,7 +69,7 @@ class PairTracer(Tracer):
         if rewind is None:
             return
         calls, run = [self._invocations[each] for each in self._pair], self.run
-        resume, run.obstacle = rewinder_of(calls), _NOT_SERIAL  # unless the search gets to its end
+        resume, run.obstacle = rewinder_of(calls), NOT_SERIAL  # unless the search gets to its end
         patience_s = _PATIENCE_S + max(each.ended_s - each.began_s for each in self._pair)
         try:
             with stage_for(calls, is_async, patience_s, rewind) as stage:
@@ -84,8 +83,8 @@ class PairTracer(Tracer):
                             (await stage.play(plan, stop_at=race.resumed)).actors[race.paused].error
                         )
             run.hit, run.obstacle = self._pair[0].requests[0], ""
-        except NotSerialError:
-            pass
+        except NotSerialError as error:
+            run.obstacle = str(error)
         except Exception as error:
             run.own_error = error
         finally:

@@ -226,7 +226,8 @@ def test_an_outage_does_not_wait_for_the_backoff(search):
         app.count(redis_server.client(**RETRY | dict(retry=retry)))
     """
     options = ("--redis-fault-at=outage:expire:1", "--redis-fault-outage=1000", "--redis-fault-budget=1")
-    assert search(suite.replace("ATTEMPTS", "2"), *options, app=COUNT)["rules"] == ["lost_ttl"]
+    (finding,) = search(suite.replace("ATTEMPTS", "2"), *options, app=COUNT)["findings"]
+    assert (finding["rule"], bool(finding["story"])) == ("lost_ttl", True)
     assert search(suite.replace("ATTEMPTS", "+3"), *options, app=COUNT)["rules"] == []
 
 

@@ -151,6 +151,29 @@ def test_a_race_with_an_earlier_call(search):
     assert "A raises AttributeError" in finding["seen"][-3]
 
 
+def test_a_call_that_leaves_a_background_task_is_not_judged(search):
+    app = """
+    import asyncio
+    TASKS = []
+    async def poll(r):
+        await r.set("n", int(await r.get("n") or 0) + 1)
+        TASKS.append(asyncio.create_task(r.incr("n")))
+    """
+    suite = """
+    import asyncio, redis.asyncio
+
+    def test_it(redis_server):
+        async def main():
+            async with redis.asyncio.from_url(redis_server.url) as client:
+                await app.poll(client)
+                await asyncio.gather(*app.TASKS)
+                app.TASKS.clear()
+        asyncio.run(main())
+    """
+    report = search(suite, "--redis-fault-kinds=concurrent_call", app=app)
+    assert report["not_reached"] == {"their calls leave background tasks that use Redis": 1}
+
+
 def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
     app = COUNT + "def audited(r, db): db.execute('SELECT 1'); count(r)"
     suite = """
