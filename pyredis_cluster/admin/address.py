@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pyredis_cluster.admin.errors import UsageError
-
-BUS_PORT_OFFSET = 10000
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 _INVALID = (
     "[ERR] Invalid arguments: you need to pass either a valid address (ie. 120.0.0.1:7000) or space "

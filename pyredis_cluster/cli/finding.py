@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from pyredis_cluster.admin.address import BUS_PORT_OFFSET, Address, address_of
+from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
@@ -16,6 +16,7 @@ from pyredis_cluster.cli.up.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.home import Home
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 _PORT_OF_URLS = 6379
 _CONNECT_S = 1.0

@@ -22,8 +22,8 @@ from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
 from pyredis_cluster.cli.up.login import Login, login_for
-from pyredis_cluster.cli.up.options import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.command_stream import encode_requests
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config

@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from pyredis_cluster.cluster.blacklist import BLACKLIST_TTL_S
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET, Detail
+from pyredis_cluster.cluster.wire import Detail
 from pyredis_cluster.config.announcing import AnnounceRule
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 NODE_TIMEOUT_MS_DEFAULT = 15_000
 

@@ -40,12 +40,13 @@ from enum import IntEnum, StrEnum
 from struct import Struct
 from typing import Final
 
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_PORT_OFFSET
+
 SIGNATURE: Final = b"RCmb"
 PROTOCOL_VERSION: Final = 1
 NODE_ID_BYTES: Final = 40
 SLOT_BITMAP_BYTES: Final = 2048
 IP_BYTES: Final = 46
-BUS_PORT_OFFSET: Final = 10000
 NULL_NODE_ID: Final = bytes(NODE_ID_BYTES)
 NO_SLOTS: Final = bytes(SLOT_BITMAP_BYTES)
 

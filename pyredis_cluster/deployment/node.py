@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
-from pyredis_cluster.deployment.data.clearing import clear
+from pyredis_cluster.deployment.data.clearing import clear, was_used
 from pyredis_cluster.deployment.data.snapshot import Data, put_back, take
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
@@ -69,6 +69,7 @@ class LocalNode(ABC):
         self._server: Server | None = None
         self._latest: Server | None = None
         """The server, also after `kill` and `stop`."""
+        self._cleared: Server | None = None
         self._is_prepared = False
         self._is_expected = True
         """Whether the node is about to start."""
@@ -340,6 +341,12 @@ class LocalNode(ABC):
         if not self.server.config.is_sentinel:
             clear(self.server, self._settings)
             self._delete_files(only_snapshot=True)
+            self._cleared = self.server
+
+
+def needs_clearing(node: LocalNode) -> bool:
+    """Whether a running node has been started or used since its last `clear`."""
+    return node._cleared is not node.server or was_used(node.server, node._settings)
 
 
 def driver_of(node: LocalNode) -> ClusterDriver:

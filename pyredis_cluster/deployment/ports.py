@@ -14,7 +14,7 @@ import os
 import random
 import socket
 
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.net.inheritance import not_inherited
 

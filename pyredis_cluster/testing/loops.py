@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from typing import TYPE_CHECKING, TypeGuard
+
+if TYPE_CHECKING:
+    from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
 
 def current_loop() -> asyncio.AbstractEventLoop | None:
@@ -19,3 +23,8 @@ def running_loop() -> asyncio.AbstractEventLoop:
     if loop is None:
         raise RuntimeError("there is no running loop of asyncio: use `with`, and blocking forms in threads")
     return loop
+
+
+def is_program_loop(loop: asyncio.AbstractEventLoop) -> TypeGuard[ProgramLoop]:
+    """Whether `loop` runs a test in virtual time. Unlike `isinstance`, this does not load the simulation."""
+    return hasattr(loop, "free_ports")

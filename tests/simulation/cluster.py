@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyredis_cluster.cluster.core import ClusterCore
 from pyredis_cluster.cluster.initial_config import NewNode, even_ranges, initial_nodes_confs
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.testing.simulation.client import SimulatedClient
 from pyredis_cluster.testing.simulation.world import SimulatedHost, SimulatedWorld
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 import atexit
 import os
 
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET as BUS_OFFSET
 from pyredis_cluster.deployment.ports import PORTS, PortReservation
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_OFFSET
 
 __all__ = ["BUS_OFFSET", "RANGE_VARIABLE", "free_port", "free_ports", "release_port"]
 

@@ -371,7 +371,8 @@ def test_administration_is_a_client_that_uses_no_part_of_a_server(imports: list[
         module for module in own if not module.startswith((f"{PACKAGE}.admin.", f"{PACKAGE}.diagnosis."))
     }
     assert others == {
-        f"{PACKAGE}.{name}" for name in ("protocol.slots", "protocol.slot_ranges", "socket_errors", "version")
+        f"{PACKAGE}.{name}"
+        for name in ("protocol.ports", "protocol.slots", "protocol.slot_ranges", "socket_errors", "version")
     }
 
 

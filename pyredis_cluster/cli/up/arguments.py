@@ -11,8 +11,9 @@ from typing import Any, Final
 import click
 from click.core import ParameterSource
 
-from pyredis_cluster.cli.up.options import BUS_PORT_OFFSET, HIGHEST_PORT, UpOptions, Wanted, directives_of
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, Wanted, directives_of
 from pyredis_cluster.cli.up.shape import Shape, UpError, as_before, remembered
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 AUTO: Final = "auto"

@@ -16,6 +16,7 @@ from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, SourceLine, load_text
 from pyredis_cluster.config.plain_text import odd_option
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_PORT_OFFSET
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.net.sockets import loopback_addresses
 from pyredis_cluster.server.tls.certificates import certificates_in
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
 
 HIGHEST_PORT = 65535
-BUS_PORT_OFFSET = 10000
 MASTER_NAME = "mymaster"
 DOWN_AFTER_MS = 5000
 """How long a primary may be silent before the sentinels or the endpoint replace it."""

@@ -8,10 +8,10 @@ from pyredis_cluster.execution.declarations.command import ADMIN, NO_ASYNC_LOADI
 from pyredis_cluster.execution.declarations.wrappers import reworded
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, subcommand_syntax, wrong_arity
 from pyredis_cluster.protocol.numbers import integer, integer_or_none
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.reply import OK, Reply, Status
 from pyredis_cluster.protocol.slot_ranges import slot_number
 
-BUS_PORT_OFFSET = 10000
 _CHANGES = NO_ASYNC_LOADING | ADMIN | STALE
 SETSLOT_ON_REPLICA = CommandError("ERR Please use SETSLOT only with masters.")
 BAD_SETSLOT = CommandError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.cluster.changes import BUS_PORT_OFFSET, meet, replicate
+from pyredis_cluster.commands.cluster.changes import meet, replicate
 from pyredis_cluster.commands.cluster.container import as_text, cluster_node, extended_node
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
@@ -10,6 +10,7 @@ from pyredis_cluster.execution.declarations.command import ADMIN, NO_ASYNC_LOADI
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, subcommand_syntax
 from pyredis_cluster.protocol.numbers import integer_or_none
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.protocol.slot_ranges import slot_number
 

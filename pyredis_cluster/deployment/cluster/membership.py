@@ -6,7 +6,6 @@ import math
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.deployment.node import LocalNode, Member, driver_of, is_replica
 from pyredis_cluster.deployment.readiness import state_of, states_of
 from pyredis_cluster.deployment.waiting import until
@@ -19,6 +18,7 @@ from pyredis_cluster.execution.maintenance.replacement import (
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:

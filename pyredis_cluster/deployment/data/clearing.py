@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 def clear(server: Server, settings: Mapping[str, object]) -> None:
     """Delete all data, and reset the users, the statistics, and the directives to `settings`."""
     config, state = server.config, server.state
-    settings = {**settings, "replicaof": config.value("replicaof")}  # The server keeps its role.
+    settings = _with_role(settings, server)
     if config.values != settings:
         for name, value in settings.items():
             if config.value(name) != value:
@@ -23,6 +23,23 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
     state.users.restore()
     _delete_data(server)
     _forget_history(state)
+
+
+def was_used(server: Server, settings: Mapping[str, object]) -> bool:
+    """Whether anything has happened to a server since `clear`, which zeroes its statistics."""
+    state, statistics = server.state, server.state.statistics
+    return bool(
+        statistics.connections_received
+        or statistics.net_input_bytes
+        or statistics.total_error_replies
+        or state.table.total_calls()
+        or any(db.values for db in state.keyspace.databases)
+        or server.config.values != _with_role(settings, server)
+    )
+
+
+def _with_role(settings: Mapping[str, object], server: Server) -> Mapping[str, object]:
+    return {**settings, "replicaof": server.config.value("replicaof")}
 
 
 def _delete_data(server: Server) -> None:

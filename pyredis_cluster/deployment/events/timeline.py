@@ -7,12 +7,12 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
 from pyredis_cluster.deployment.events.request_texts import command_text, one_of_each_slot, with_slots
 from pyredis_cluster.diagnosis.event_kinds import Fields, text_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
+    from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
     from pyredis_cluster.execution.table import Entry
     from pyredis_cluster.protocol.errors import CommandError
     from pyredis_cluster.server.server import Server
@@ -168,6 +168,8 @@ class NodeObserver:
         if core is None:
             return
         if self._watch is None:
+            from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
+
             self._watch = ClusterWatch(core.state)
             return
         for kind, fields in self._watch.happenings():

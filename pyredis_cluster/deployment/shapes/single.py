@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Any, Final, Generic
+from typing import TYPE_CHECKING, Any, Final, Generic
 
-from pyredis_cluster.deployment.cluster.membership import replace_standalone
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
 from pyredis_cluster.deployment.endpoint import Endpoint
-from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.node import LocalNode, needs_clearing
 from pyredis_cluster.deployment.partitions import cut
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import (
@@ -21,8 +20,10 @@ from pyredis_cluster.deployment.readiness import (
     states_of,
 )
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.server.errors import StartError, UnsupportedError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 _CAUGHT_UP_S: Final = 60.0
 
@@ -177,10 +178,18 @@ class Deployment(Generic[MemberT]):
             return False
         if not self._have_first_roles(states):
             return False
-        await self._each(self.nodes, LocalNode.clear)
-        await self._catch_up()
+        await self._clear_used_shards(states)
         self.place.timeline.begin()
         return True
+
+    async def _clear_used_shards(self, states: Sequence[State]) -> None:
+        """Clear whole shards, because only its primary can empty a replica."""
+        shard_of = {each.port: each.primary[1] if each.primary else each.port for each in states}
+        used = {shard_of[node.port] for node in self.nodes if await node.call(needs_clearing)}
+        nodes = [node for node in self.nodes if shard_of[node.port] in used]
+        await self._each([node for node in nodes if node.port in used], LocalNode.clear)
+        await self._catch_up()  # first, so that the replicas' statistics do not count the FLUSHALL
+        await self._each([node for node in nodes if node.port not in used], LocalNode.clear)
 
     def _have_first_roles(self, states: Sequence[State]) -> bool:
         return states[0].primary is None
@@ -210,6 +219,8 @@ class Deployment(Generic[MemberT]):
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
         """Replace a node as a hosted service does. Returns its successor, and how many clients it closed."""
+        from pyredis_cluster.deployment.cluster.membership import replace_standalone
+
         return node, await node.call(replace_standalone, schedule)
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:

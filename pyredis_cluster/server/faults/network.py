@@ -11,9 +11,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
 from pyredis_cluster.execution.faults.replies import Fault
 from pyredis_cluster.execution.faults.wire import WireTrouble
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.server.faults.connection import FaultyConnection
 from pyredis_cluster.server.faults.packets import CAN_DROP, drop_packets

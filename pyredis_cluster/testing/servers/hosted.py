@@ -21,10 +21,9 @@ from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.loops import running_loop
+from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from pyredis_cluster.testing.servers.node import Node, Surroundings
-from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -237,7 +236,7 @@ class Hosted(ABC, Generic[_NodeT]):
 
     def _free_ports(self, count: int) -> list[int]:
         loop = self.surroundings.loop
-        if isinstance(loop, ProgramLoop):
+        if is_program_loop(loop):
             return loop.free_ports(count)
         self._reservations.append(PortReservation(count, with_bus=self._with_bus))
         return self._reservations[-1].ports

@@ -11,13 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.config.config import Config
-from pyredis_cluster.deployment.cluster.membership import replace_standalone
 from pyredis_cluster.deployment.environment import url_of
 from pyredis_cluster.deployment.events.timeline import Event, Timeline
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLoop
-from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.log import FileWriter, Log
 from pyredis_cluster.server.net.network import Network
@@ -25,6 +23,7 @@ from pyredis_cluster.server.server import Server as RunningServer
 from pyredis_cluster.testing.clients.open_clients import OpenClients
 from pyredis_cluster.testing.direct.loop import OpenLoop
 from pyredis_cluster.testing.direct.network import DirectNetwork
+from pyredis_cluster.testing.loops import is_program_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from pyredis_cluster.testing.settings import (
     DirectiveValue,
@@ -35,7 +34,6 @@ from pyredis_cluster.testing.settings import (
     with_real_names,
 )
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
-from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 from pyredis_cluster.testing.simulation.programs import NoPrograms
 
 if TYPE_CHECKING:
@@ -73,7 +71,7 @@ class Surroundings:
         """Runs the scripts of sentinels. If this is None, they run as real processes."""
         self.movable: MovableLoop | None = None
         """None in virtual time."""
-        if isinstance(loop, ProgramLoop):
+        if is_program_loop(loop):
             self.network: Network = loop.network
             self.clock: ServerClock = loop.clock
             self.servers = loop.servers
@@ -159,7 +157,7 @@ class Node(LocalNode):
         self._lines_since_start = 0
         self.surroundings = surroundings
         self._disk = disk
-        if isinstance(surroundings.loop, ProgramLoop) and "dir" in self.directives:
+        if is_program_loop(surroundings.loop) and "dir" in self.directives:
             raise ValueError("in virtual time files are in memory: there is no `dir` to set")
         if disk is None and "dir" not in self.directives:
             self._disk = SimulatedDisk(surroundings.loop, sync_s=0)
@@ -280,6 +278,9 @@ class Node(LocalNode):
         CommandError if the directive `maint-notifications` is off, and RuntimeError if the server is down or
         in a cluster.
         """
+        from pyredis_cluster.deployment.cluster.membership import replace_standalone
+        from pyredis_cluster.execution.maintenance.replacement import Schedule
+
         if self.server.cluster is not None:
             raise RuntimeError("a node of a cluster is replaced with `replace_node` of the cluster")
         return await replace_standalone(self, Schedule(round(1000 * pause_s), grace_s))

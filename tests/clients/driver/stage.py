@@ -16,7 +16,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster.cluster.initial_config import NewNode, initial_nodes_confs
-from pyredis_cluster.cluster.wire import BUS_PORT_OFFSET
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.protocol.slots import key_slot
 
 HOST = "127.0.0.1"

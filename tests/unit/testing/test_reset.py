@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import re
+import subprocess
+import sys
 
 import hiredis
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyredis_cluster import Cluster, Server
+from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 
 CHANGES = [
     line.split("|")
@@ -62,3 +65,33 @@ def test_a_reset_undoes_any_commands(kind):
             assert [picture(node) for node in nodes] == at_first
 
         check()
+
+
+@virtual_time
+async def test_a_reset_skips_the_shards_that_were_not_used():
+    async with Cluster() as cluster:
+        await cluster.reset()
+        replica = cluster.replicas[0]
+        replica.run("CONFIG", "SET", "maxmemory", "1gb")
+        offsets = {node: node.server.state.replication.offset for node in cluster.primaries}
+        await cluster.reset()
+        flushed = [node for node in offsets if node.server.state.replication.offset > offsets[node]]
+        assert [node.node_id for node in flushed] == [replica.primary_id]
+        assert replica.run("CONFIG", "GET", "maxmemory")[1] == b"0"
+
+
+@pytest.mark.slow
+def test_a_reset_empties_a_writable_replica():
+    with SentinelGroup(replicas=1, sentinels=0, config={"replica-read-only": "no"}) as group:
+        group.reset()
+        group.replicas[0].run("SET", "a", 1)
+        group.reset()
+        assert group.replicas[0].run("DBSIZE") == 0
+
+
+@pytest.mark.slow
+def test_a_single_server_loads_no_code_of_other_shapes():
+    script = "import sys, pyredis_cluster\nwith pyredis_cluster.Server(): print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
+    spared = r"pyredis_cluster(?!\.config).*\.(cluster|sentinel|maintenance|program_loop|rdb\.reader)\b"
+    assert [name for name in loaded if re.match(spared, name)] == []
