@@ -213,7 +213,7 @@ def status(
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials
-    from pyredis_cluster.cli.finding import find_node
+    from pyredis_cluster.cli.node_lookup import find_node
     from pyredis_cluster.cli.status import show, show_page
     from pyredis_cluster.cli.status import watch as watch_status
 

@@ -38,12 +38,15 @@ Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]
        pyredis-cluster -h or --help
        pyredis-cluster --check-system
        pyredis-cluster /path/to/sentinel.conf --sentinel
-       pyredis-cluster up --help
-       pyredis-cluster down --help
-       pyredis-cluster run --help
-       pyredis-cluster status --help
-       pyredis-cluster cluster --help
-       pyredis-cluster cli --help
+       pyredis-cluster SUBCOMMAND [--help]
+
+Subcommands:
+       up       Start a local cluster, or a primary with replicas and sentinels.
+       down     Stop the servers that `up --detach` started.
+       run      Run a command, such as a test suite, with a temporary cluster.
+       status   Show the nodes, their roles and their health.
+       cluster  Create, check, reshard or repair a cluster, like redis-cli --cluster.
+       cli      Send commands to a server, like redis-cli.
 
 Examples:
        pyredis-cluster (run a server with the default configuration)
@@ -55,7 +58,7 @@ Examples:
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
        pyredis-cluster run -- npm test (run a command with a cluster of its own)
        pyredis-cluster cli -c -p 7000 (type commands, as in redis-cli)
-       pyredis-cluster status 127.0.0.1:7000 --watch (show how it fares)
+       pyredis-cluster status 127.0.0.1:7000 --watch (watch the state of a cluster)
        pyredis-cluster cluster check 127.0.0.1:7000 (what redis-cli --cluster check does)"""
 
 NO_MEMORY_TEST = "--test-memory is not supported: use a tool that tests memory, such as memtester."

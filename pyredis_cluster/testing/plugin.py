@@ -264,7 +264,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
             lent = [*lent, *[(servers, application.pool.thread) for servers in application.servers]]
             if advice := application.advice_for(item):
                 report.sections.append(("Redis reset", advice))
-        if lent or "pyredis_cluster.testing.servers.hosted" in sys.modules:
+        if lent or "pyredis_cluster.testing.servers.base" in sys.modules:
             from pyredis_cluster.testing.fixtures.report import sections
 
             report.sections.extend(sections(lent, fixtures.values()))

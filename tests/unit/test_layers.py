@@ -78,7 +78,7 @@ COMMAND_ROOMS = (
 CLI_ROOMS = (
     ("health", "main"),
     ("commands",),
-    ("finding", "run"),
+    ("node_lookup", "run"),
     ("status", "up"),
     ("web",),
     ("client",),

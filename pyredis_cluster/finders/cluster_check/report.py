@@ -98,7 +98,7 @@ def _lines(finding: Finding) -> Iterator[str]:
         "keys": ", ".join(f"{key} (slot {slot})" for key, slot in finding.slots.items()),
         "line": _some(finding.lines),
         "test": _some(finding.tests),
-        "mend": finding.advice,
+        "fix": finding.advice,
         "source": finding.source,
     }
     yield from (f"  {name + ':':8} {text}" for name, text in rows.items() if text)

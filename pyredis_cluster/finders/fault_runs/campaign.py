@@ -215,7 +215,7 @@ class Campaign(Engine[_Failed]):
         yield from _described(run.failure, run)
         yield from (f"  {waiter}" for waiter in run.waiters[:_MOST_EQUAL])
         if run.story:
-            yield "  story:"
+            yield "  timeline:"
             yield from (f"  {line}" for line in run.story)
         yield f"  replay: {replay(self._named(run))}"
         for other in others[:_MOST_EQUAL]:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.testing.servers.hosted import profile_of
+from pyredis_cluster.testing.servers.base import profile_of
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 

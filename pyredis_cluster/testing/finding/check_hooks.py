@@ -14,7 +14,7 @@ from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.testing.finding.choices import baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.fixtures.ini_values import option_path, raw_lines, unquoted
-from pyredis_cluster.testing.servers.hosted import profile_of
+from pyredis_cluster.testing.servers.base import profile_of
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 ALLOW: Final = "redis_cluster_allow"

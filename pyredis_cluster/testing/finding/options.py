@@ -17,6 +17,7 @@ MARKER: Final = "redis_faults"
 NO_PAIRS: Final = "redis_no_concurrent_calls"
 _ATTEMPTS: Final = "redis_fault_attempts"
 _PROJECT: Final = "redis_project"
+_FAULT_SETTINGS: Final = ("kinds", "budget", "seed", "outage", "timeout", "allow-errors")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -25,12 +26,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-cluster-check",
         action="store_true",
-        help="report the requests that would fail or mislead on a cluster; errors make the exit code 1",
+        help="report the requests that would fail or behave differently on a cluster;"
+        " errors make the exit code 1",
     )
     group.addoption(
         "--redis-cluster-check-json",
         metavar="PATH",
-        help="do the cluster check, and write its report as JSON",
+        help="run the cluster check, and write its report as JSON",
     )
     group.addoption(
         "--redis-check-for",
@@ -43,7 +45,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-find-bugs",
         action="store_true",
-        help="after the suite, repeat its tests with faults, and report the bugs that show; they make the"
+        help="after the suite, repeat its tests with faults, and report the bugs found; errors make the"
         " exit code 1",
     )
     group.addoption(
@@ -62,7 +64,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="a file of known findings of the check and the search, which do not fail the run",
     )
     group.addoption(
-        "--redis-baseline-update", action="store_true", help="add the findings of this run to that file"
+        "--redis-baseline-update", action="store_true", help="add the findings of this run to the baseline"
     )
     group.addoption(
         "--redis-faults",
@@ -81,9 +83,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-budget",
         type=int,
         metavar="RUNS",
-        help="the most points for each test; in a search, for the whole suite",
+        help="maximum number of injection points per test (in a search: in total)",
     )
-    group.addoption("--redis-fault-seed", type=int, metavar="SEED", help="chooses the runs of a long test")
+    group.addoption(
+        "--redis-fault-seed", type=int, metavar="SEED", help="random seed for sampling the injection points"
+    )
     group.addoption(
         "--redis-fault-outage",
         type=float,
@@ -91,7 +95,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="how long an outage lasts, in real time; no reply is later than this (default: 10)",
     )
     group.addoption(
-        "--redis-fault-timeout", type=float, metavar="SECONDS", help="ends a run with a fault after this time"
+        "--redis-fault-timeout", type=float, metavar="SECONDS", help="time limit for each run with a fault"
     )
     group.addoption(
         "--redis-fault-allow-errors",
@@ -208,3 +212,16 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:
         from pyredis_cluster.testing.finding.fault_hooks import write_summary
 
         write_summary(terminalreporter, reports)
+    else:
+        for name in _unused_settings(terminalreporter.config):
+            advice = "It needs --redis-find-bugs, --redis-faults or a test marked redis_faults."
+            terminalreporter.write_line(f"{name} had no effect. {advice}", yellow=True)
+
+
+def _unused_settings(config: pytest.Config) -> list[str]:
+    """The fault options that were given, if no option asks for faults."""
+    option = config.option
+    if is_search(config) or option.redis_faults or option.redis_fault_at or option.collectonly:
+        return []
+    names = [f"--redis-fault-{setting}" for setting in _FAULT_SETTINGS]
+    return [name for name in names if config.getoption(name) is not None]

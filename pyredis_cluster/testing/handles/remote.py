@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
     from pyredis_cluster.server.tls.certificates import Certificates
     from pyredis_cluster.testing.loop_thread import LoopThread
+    from pyredis_cluster.testing.servers.base import Hosted
     from pyredis_cluster.testing.servers.cluster import Cluster
     from pyredis_cluster.testing.servers.cluster_node import ClusterNode
-    from pyredis_cluster.testing.servers.hosted import Hosted
     from pyredis_cluster.testing.servers.node import Node
     from pyredis_cluster.testing.servers.server import ServerNode
     from pyredis_cluster.testing.servers.slot_migration import SlotMigration

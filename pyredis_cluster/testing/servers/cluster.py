@@ -16,8 +16,8 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.base import Hosted, profile_of
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
-from pyredis_cluster.testing.servers.hosted import Hosted, profile_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
 

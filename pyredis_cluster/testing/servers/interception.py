@@ -13,7 +13,7 @@ from pyredis_cluster.testing.loops import current_loop
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.execution.interfaces.interceptor import Interceptor
-    from pyredis_cluster.testing.servers.hosted import Hosted
+    from pyredis_cluster.testing.servers.base import Hosted
 
 
 class Interception:

@@ -14,8 +14,8 @@ from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.servers.base import Hosted, profile_of
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
-from pyredis_cluster.testing.servers.hosted import Hosted, profile_of
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import (
     DirectiveValue,

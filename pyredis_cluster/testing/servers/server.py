@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.hosted import Hosted, profile_of
+from pyredis_cluster.testing.servers.base import Hosted, profile_of
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
 

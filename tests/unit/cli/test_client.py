@@ -14,7 +14,7 @@ from pyredis_cluster.cli.client.arguments import run_client
 from pyredis_cluster.cli.client.history import has_secret
 from pyredis_cluster.cli.client.manual import own_manual
 from pyredis_cluster.cli.client.replies import Kind, Reply, read_reply
-from pyredis_cluster.cli.finding import find_node
+from pyredis_cluster.cli.node_lookup import find_node
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.reply_reader import BadReplyError
 from pyredis_cluster.protocol.words import quote_word

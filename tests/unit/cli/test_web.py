@@ -25,7 +25,7 @@ from pyredis_cluster.cli.web.page import live_page
 from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
-from pyredis_cluster.testing.servers.hosted import Hosted
+from pyredis_cluster.testing.servers.base import Hosted
 
 pytestmark = pytest.mark.slow
 

@@ -183,3 +183,13 @@ def test_options_are_checked(pytester: pytest.Pytester) -> None:
         ]
     )
     assert "pool.py" not in result.stdout.str()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("marker", ["", "@pytest.mark.redis_faults(allow_errors=True)"])
+def test_fault_options_say_if_they_have_no_effect(pytester, marker):
+    pytester.makepyfile(f"import pytest\n{marker}\ndef test_it(redis_server): redis_server.client().get('a')")
+    result = pytester.runpytest_subprocess("--redis-fault-kinds=lost_request", "--redis-fault-seed=0")
+    result.assert_outcomes(passed=1)
+    named = [line.split()[0] for line in result.outlines if "had no effect" in line]
+    assert named == ([] if marker else ["--redis-fault-kinds", "--redis-fault-seed"])
