@@ -1,4 +1,4 @@
-"""The README's commands that start single nodes and form a cluster of them work as they are printed."""
+"""The manual's commands that start single nodes and form a cluster of them work as they are printed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 from tests.support.ports import free_ports, release_port
 from tests.support.program import connect, wait_until
 
-README = Path(__file__).parents[2] / "README.md"
+PAGE = Path(__file__).parents[2] / "docs/tasks/running-a-cluster.md"
 
 pytestmark = [
     pytest.mark.slow,
@@ -32,7 +32,7 @@ def has_ended(group: int) -> bool:
 
 
 def test_three_nodes_become_a_cluster(tmp_path: Path) -> None:
-    blocks = re.findall(r"```sh\n(.*?)```", README.read_text("utf-8"), re.DOTALL)
+    blocks = re.findall(r"```sh\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     (start,) = [block for block in blocks if "--cluster-enabled --dir" in block]
     (join,) = [block for block in blocks if "pyredis-cli --cluster create" in block]
     ports = free_ports(3, with_bus=True)
