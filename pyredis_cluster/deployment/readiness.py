@@ -69,7 +69,8 @@ def state_of(node: LocalNode) -> State:
         progress_of(node).offset,
         len(server.state.replicas or ()),
         # An unfinished replacement would close the connections of the next test.
-        maintenance is not None and maintenance.is_replacing,
+        (maintenance is not None and maintenance.is_replacing)
+        or server.state.pauses.is_active,  # CLIENT PAUSE would hold back the FLUSHALL.
         [] if config.is_sentinel else None,
     )
     if server.sentinel is not None:

@@ -80,6 +80,16 @@ async def test_a_reset_skips_the_shards_that_were_not_used():
         assert replica.run("CONFIG", "GET", "maxmemory")[1] == b"0"
 
 
+@pytest.mark.parametrize("role", ["primaries", "replicas"])
+@virtual_time
+async def test_a_reset_ends_a_client_pause(role):
+    async with Cluster() as cluster:
+        node = getattr(cluster, role)[0]
+        node.run("CLIENT", "PAUSE", 600_000)
+        await cluster.reset()
+        assert node.run("DBSIZE") == 0
+
+
 @pytest.mark.slow
 def test_a_reset_empties_a_writable_replica():
     with SentinelGroup(replicas=1, sentinels=0, config={"replica-read-only": "no"}) as group:
