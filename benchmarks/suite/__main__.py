@@ -44,7 +44,7 @@ _SUITES = {
     "one test": ("test_blocking", {"SUITE_TESTS": "1"}),
     "300 blocking tests": ("test_blocking", {}),
     "300 tests with asyncio": ("test_asyncio", {}),
-    "3000 tests without Redis": ("test_unrelated", {"SUITE_TESTS": "3000"}),
+    "3000 tests without Redis": ("test_unrelated", {"SUITE_FACTOR": "10"}),
 }
 _TURNS = ("first run", "later run")
 _CASES = Path(__file__).with_name("cases.py")

@@ -16,7 +16,7 @@ import pytest
 
 ON = os.environ["SUITE_ON"]
 PORT = int(os.environ.get("SUITE_PORT", 0))
-TESTS = range(int(os.environ.get("SUITE_TESTS", 300)))
+TESTS = range(int(os.environ.get("SUITE_TESTS", 300)) * int(os.environ.get("SUITE_FACTOR", 1)))
 
 
 def steps(client: Any, number: int) -> Iterator[tuple[Any, object]]:
