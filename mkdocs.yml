@@ -6,6 +6,7 @@ exclude_docs: |
   *.py
   __pycache__/
   /facts/
+  /rule_examples/
 
 # The hooks add a section for each folder.
 nav:

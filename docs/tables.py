@@ -18,7 +18,7 @@ from docs.api import reference
 from docs.markup import MADE, table
 from docs.options import options_page
 from docs.profiles import PAGE, profiles_page
-from docs.search_rules import rules_page
+from docs.rules import rules_page
 from pyredis_cluster.commands.registry import commands_for
 from pyredis_cluster.commands.sentinel.table import SENTINEL_COMMANDS
 from pyredis_cluster.config.config import Config
@@ -262,7 +262,7 @@ PAGES = {
     "reference/configuration.md": configuration,
     "reference/api.md": reference,
     "reference/options.md": options_page,
-    "reference/search-rules.md": rules_page,
+    "reference/rules.md": rules_page,
     PAGE: profiles_page,
 }
 

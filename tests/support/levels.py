@@ -24,7 +24,7 @@ _SCENARIOS = ("integration/*", "simulation/*")
 """Tests in these files are `long`, unless they are marked `short` or are in the next ones."""
 _SHORT_SCENARIOS = ("integration/test_program.py", "integration/test_up.py", "simulation/test_rules.py")
 _LONG_IN_LEVEL_2 = (
-    *("released/*", "test_tool_pages.py"),
+    *("released/*", "test_tool_pages.py", "test_rule_examples.py"),
     *("integration/test_tutorial_*", "integration/test_cluster_by_hand.py"),
     *("guest/test_fakeredis.py", "unit/testing/test_existing_suites.py", "unit/finders/*"),
 )

@@ -11,6 +11,7 @@ class Rule:
     """One kind of finding. A request that breaks it fails on a cluster if `is_error`, else it may mislead.
 
     For the rule of a profile, `of_service.py` fills in `problem` and adds the `source`.
+    `details` has the exact conditions, for the manual.
     """
 
     name: str
@@ -18,6 +19,7 @@ class Rule:
     problem: str
     advice: str
     source: str = ""
+    details: str = ""
 
 
 CROSS_SLOT: Final = Rule(
@@ -33,12 +35,15 @@ TRANSACTION: Final = Rule(
     "For a plain pipeline(), redis-py's cluster client silently leaves out MULTI, so that it is not atomic",
     "Give the keys one hash tag. If the commands need not be atomic, send them without MULTI: in redis-py, "
     "pipeline(transaction=False).",
+    details="Watched keys count, although a cluster accepts them if they are on the same node.",
 )
 UNDECLARED_KEY: Final = Rule(
     "undeclared_key",
     True,
     "runs a script that uses an undeclared key outside its slot, which fails unless the same node has it",
     "Pass every key in KEYS, and give the keys one hash tag.",
+    details="If the script or function declares no keys, any key counts. An undeclared key in the script's"
+    " own slot is not reported: it only fails while that slot moves, which the `reshard` fault tests.",
 )
 DATABASE: Final = Rule(
     "database",
@@ -46,6 +51,7 @@ DATABASE: Final = Rule(
     "needs a second database, which a cluster does not have",
     "Use database 0, and separate the data by prefixes of the keys. In Valkey 9, `cluster-databases` allows "
     "more databases, but not SWAPDB.",
+    details="This covers SWAPDB, and SELECT, MOVE and COPY with another database.",
 )
 SORT_PATTERN: Final = Rule(
     "sort_pattern",
@@ -59,12 +65,15 @@ STANDALONE_ONLY: Final = Rule(
     True,
     "is refused in cluster mode",
     "Remove the flag no-cluster from the script. Change roles with CLUSTER REPLICATE and CLUSTER FAILOVER.",
+    details="This covers REPLICAOF, SLAVEOF, FAILOVER, and scripts and functions with the `no-cluster` flag.",
 )
 ONE_NODE: Final = Rule(
     "one_node",
     False,
     "reaches only the node that gets it",
     'Check that your cluster client sends it to all primaries: in redis-py, target_nodes="primaries".',
+    details="This covers KEYS, SCAN, DBSIZE, RANDOMKEY and FUNCTION LOAD. FLUSHALL and FLUSHDB count unless a"
+    " test or fixture sends them. SCRIPT LOAD counts unless the client first tried EVALSHA or SCRIPT EXISTS.",
 )
 KEYSPACE_EVENTS: Final = Rule(
     "keyspace_events",
@@ -78,12 +87,14 @@ SPLIT: Final = Rule(
     "has keys of several slots: a cluster client splits it, so that it is not atomic, or refuses it",
     "If it must be atomic, give the keys one hash tag. In redis-py, MGET and MSET are split only by "
     "mget_nonatomic and mset_nonatomic.",
+    details="This covers DEL, UNLINK, EXISTS, TOUCH, MGET and MSET. In a transaction, they are `cross_slot`.",
 )
 HOT_SLOT: Final = Rule(
     "hot_slot",
     False,
     "is in a slot that takes most keys or requests, so that one node does most of the work",
     "Use a hash tag for each user, order or queue, not one for all. Divide a busy key into several.",
+    details="The slot has more than half of the run's keys (at least 20) or requests (at least 100).",
 )
 EMPTY_TAG: Final = Rule(
     "empty_tag",
@@ -97,6 +108,7 @@ REFUSED_COMMAND: Final = Rule(
     True,
     "is a command that {service} refuses",
     "Do without it. If a library sends it, look for an option that turns that off.",
+    details="CLIENT SETINFO is never reported, because client libraries ignore the error.",
 )
 REFUSED_IN_SCRIPT: Final = Rule(
     "refused_in_script",
@@ -138,7 +150,14 @@ NO_KEYSPACE_EVENTS: Final = Rule(
     "waits for keyspace events, which {service} never sends",
     "Publish the change yourself. For expiry, keep the deadlines in a sorted set, and poll that.",
 )
-SET_UP: Final = Rule("set_up", False, "", "")
+SET_UP: Final = Rule(
+    "set_up",
+    False,
+    "",
+    "",
+    details="A test file or `conftest.py` sends a request that the service would reject. That matters only if"
+    " you run the tests against the service. An application that a fixture starts still gets errors.",
+)
 """Stands for any rule of a profile that the code of the suite itself breaks, with the texts of that rule."""
 
 RULES: Final = {

@@ -29,14 +29,14 @@ _is_lock_name = re.compile(rb"(?<![a-z])(?:lock|mutex|lease)", re.I).search
 
 @rule(Level.ERROR, "race condition", "Use one atomic command, WATCH with MULTI, or a script.", "wrong_result")
 def race_condition(evidence: Evidence) -> Match | bool:
-    """A call acts on a read that a second call has made stale, with an outcome that no serial order has."""
+    """Two overlapping calls produce a result that is impossible when they run one after the other."""
     race = evidence.run.race
     return race is not None and Match(race.text, race.place or evidence.call.place, advice=race.advice)
 
 
 @rule(Level.ERROR, "a crash loses data", "Do both writes in one MULTI or script.", "wrong_result")
 def lost_data(evidence: Evidence) -> Match | bool:
-    """Data exists before and after a call, but nowhere between two of its requests. Caches do not count."""
+    """A call removes data with one request, and stores it with a later one. Caches do not count."""
     if evidence.fault is not Fault.APP_CRASH:
         return False
     for remover, storer, key, element in losses(
@@ -57,7 +57,7 @@ def lost_data(evidence: Evidence) -> Match | bool:
     "error",
 )
 def wrong_except(evidence: Evidence) -> Match | bool:
-    """A connection error passes an `except ConnectionError` clause, because that names the built-in class."""
+    """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
     places = [each.missed_handler for each in evidence.run.breaks if each.missed_handler]
     return bool(places) and Match("`except ConnectionError` did not catch the error", places[0])
 
@@ -211,7 +211,7 @@ def no_recovery(evidence: Evidence) -> Match | bool:
 def swallowed_error(evidence: Evidence) -> Match | bool:
     """A call returns normally after a connection error, although a write or a popped element is lost.
 
-    Logging the error does not tell the caller. Lost writes to a cache do not count.
+    The test must notice the loss. Logging the error does not tell the caller. Writes to a cache do not count.
     """
     for broken in evidence.swallowed:
         call, usual = broken.call, evidence.twin_of(broken.call)

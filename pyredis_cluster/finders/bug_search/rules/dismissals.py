@@ -44,7 +44,7 @@ def degraded(evidence: Evidence) -> bool:
 def key_expired(evidence: Evidence) -> bool:
     """A key that is used afterwards has expired, and the application does not crash because of that.
 
-    A lock that expires during a failover is no excuse.
+    A failure after a lock has expired during a failover is still reported.
     """
     run, failure = evidence.run, evidence.failure
     if failure is None or failure.verdict is Verdict.EXIT_CODE or _has_slipped(evidence):
