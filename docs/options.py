@@ -46,9 +46,9 @@ VARIABLES = {
 _ABOUT = """\
 All command lines, the options of pytest and of its ini file, and the environment variables. The directives of
 redis.conf are in [Configuration](configuration.md), and the arguments of `Server`, `Cluster` and
-`SentinelGroup`, which their markers take too, in the [testing API](api.md)."""
+`SentinelGroup`, which their markers accept too, in the [testing API](api.md)."""
 _ABOUT_SERVER = """\
-Without a subcommand, the program is one server and takes the arguments of redis-server: a file, and any
+Without a subcommand, the program is one server and accepts the arguments of redis-server: a file, and any
 [directive](configuration.md) as `--NAME VALUE`. `pyredis-sentinel` is `pyredis-cluster --sentinel`."""
 
 
@@ -75,7 +75,7 @@ def _cluster_commands() -> Iterator[str]:
     first, *others = filter(None, map(_rows, cluster.commands.values()))
     shared = [row for row in first if all(row in rows for rows in others)]
     yield "## `pyredis-cluster cluster`"
-    yield f"{cluster.help} All its commands but `help` take these options:"
+    yield f"{cluster.help} All its commands except `help` accept these options:"
     yield table(("option", "meaning"), shared)
     for name, command in cluster.commands.items():
         yield from _command("###", f"pyredis-cluster cluster {name}", command, shared)

@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 
 PASSWORD_VARIABLE = "REDISCLI_AUTH"
 _INTERRUPTED_TEXT = (
-    "Interrupted. What is done stays done; a slot that was just being moved may be open, which fix mends."
+    "Interrupted. Completed steps are not undone. If a slot was being moved, run `fix` to close it."
 )
 
 
 @click.group()
 def cluster() -> None:
-    """Create and look after a cluster of any Redis nodes, as redis-cli --cluster does."""
+    """Create and manage any Redis cluster, like redis-cli --cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +81,9 @@ password_option = click.option(
     "password",
     envvar=PASSWORD_VARIABLE,
     metavar="PASSWORD",
-    help=f"Password of the nodes. The environment variable {PASSWORD_VARIABLE} is safer.",
+    help=f"Password for the nodes. The environment variable {PASSWORD_VARIABLE} is safer.",
 )
-user_option = click.option("--user", metavar="NAME", help="User name for the nodes; needs a password.")
+user_option = click.option("--user", metavar="NAME", help="ACL user name. Requires a password.")
 askpass_option = click.option("--askpass", is_flag=True, help="Ask for the password.")
 
 _COMMON = (
@@ -94,13 +94,13 @@ _COMMON = (
         "--no-auth-warning",
         is_flag=True,
         expose_value=False,
-        help="Accepted for compatibility; there is no such warning.",
+        help="Has no effect. Accepted for compatibility with redis-cli.",
     ),
     click.option(
         "--json",
         "as_json",
         is_flag=True,
-        help="Print the result as JSON, and all other texts to standard error.",
+        help="Print the result as JSON, and send all other output to standard error.",
     ),
 )
 
@@ -129,13 +129,13 @@ def tls_options(function: Callable[..., Any]) -> Callable[..., Any]:
 _TLS: Final = (
     ("tls", None, "Connect with TLS."),
     ("sni", "HOST", "Server name for TLS."),
-    ("cacert", "FILE", "Certificates of trusted authorities; without any, those of the system."),
-    ("cacertdir", "DIR", "Directory of such certificates."),
-    ("insecure", None, "Accept any certificate of a node."),
+    ("cacert", "FILE", "File of trusted CA certificates. Defaults to the system's certificates."),
+    ("cacertdir", "DIR", "Directory of trusted CA certificates."),
+    ("insecure", None, "Do not verify the server's certificate."),
     ("cert", "FILE", "Certificate to authenticate with."),
-    ("key", "FILE", "Private key of that certificate."),
-    ("tls_ciphers", "LIST", "Ciphers up to TLS 1.2."),
-    ("tls_ciphersuites", "LIST", "Cipher suites of TLS 1.3 (from Python 3.15 on)."),
+    ("key", "FILE", "Private key for --cert."),
+    ("tls_ciphers", "LIST", "Ciphers for TLS 1.2 and older."),
+    ("tls_ciphersuites", "LIST", "Cipher suites for TLS 1.3. Requires Python 3.15."),
 )
 """The name, the kind of value (None for a flag) and the help text of each option."""
 

@@ -17,14 +17,14 @@ __all__ = ["cluster", "spread_weights"]
 
 _WEIGHT = "--cluster-weight"
 
-_YES = click.option("--cluster-yes", is_flag=True, help="Answer yes to all questions about going on.")
+_YES = click.option("--cluster-yes", is_flag=True, help="Do not ask for confirmation.")
 _TIMEOUT = click.option(
     "--cluster-timeout",
     type=click.IntRange(1),
     default=60_000,
     show_default=True,
     metavar="MS",
-    help="Time limit for moving one group of keys.",
+    help="Time limit for moving one batch of keys.",
 )
 _PIPELINE = click.option(
     "--cluster-pipeline",
@@ -32,10 +32,10 @@ _PIPELINE = click.option(
     default=10,
     show_default=True,
     metavar="N",
-    help="Number of keys that are moved together.",
+    help="Number of keys per batch.",
 )
 _REPLACE = click.option(
-    "--cluster-replace", is_flag=True, help="Overwrite keys that the receiving node has already."
+    "--cluster-replace", is_flag=True, help="Overwrite keys that already exist on the target node."
 )
 _SEARCH_OWNERS = click.option(
     "--cluster-search-multiple-owners", is_flag=True, help="Also look for slots with several owners."
@@ -63,7 +63,7 @@ def help_command(context: click.Context) -> None:
 )
 @_YES
 def create_command(common: Common, nodes: tuple[str, ...], cluster_replicas: int, cluster_yes: bool) -> int:
-    """Make a cluster of empty nodes."""
+    """Create a cluster from empty nodes."""
     from pyredis_cluster.admin.address import parse_address
     from pyredis_cluster.admin.create import create
     from pyredis_cluster.admin.errors import UsageError
@@ -114,7 +114,7 @@ def info_command(common: Common, address: tuple[str, ...]) -> int:
 @click.option(
     "--cluster-fix-with-unreachable-masters",
     is_flag=True,
-    help="Go ahead while masters are unreachable. Their slots get other owners, and their keys are lost.",
+    help="Continue even if masters are unreachable. Their slots are reassigned, and their keys are lost.",
 )
 @_TIMEOUT
 @_PIPELINE
@@ -126,7 +126,7 @@ def fix_command(
     cluster_fix_with_unreachable_masters: bool,
     **moving: Any,
 ) -> int:
-    """Repair what check finds: open slots, and slots without a master."""
+    """Repair open slots, and slots without a master."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.inspecting import fix
 
@@ -208,7 +208,7 @@ class _WeightsCommand(click.Command):
     _WEIGHT,
     multiple=True,
     metavar="ID=W ...",
-    help="Weight of a master, 1 by default. The beginning of its id is enough.",
+    help="Weight of a master, 1 by default. You can abbreviate the node ID.",
 )
 @click.option("--cluster-use-empty-masters", is_flag=True, help="Also give slots to masters that have none.")
 @click.option(
@@ -217,10 +217,10 @@ class _WeightsCommand(click.Command):
     default=2.0,
     show_default=True,
     metavar="PERCENT",
-    help="Do nothing if no master differs more than this from its share.",
+    help="Rebalance only if a master's slot count is off by more than this percentage.",
 )
-@click.option("--cluster-simulate", is_flag=True, help="Only show the moves without making them.")
-@click.option("--verbose", is_flag=True, help="Show how far each master is from its share.")
+@click.option("--cluster-simulate", is_flag=True, help="Show the plan without moving any slots.")
+@click.option("--verbose", is_flag=True, help="Show how many slots each master should gain or lose.")
 @_TIMEOUT
 @_PIPELINE
 @_REPLACE
@@ -252,7 +252,7 @@ def rebalance_command(
 @command("add-node")
 @click.argument("new", metavar="NEW_HOST:NEW_PORT")
 @click.argument("existing", nargs=-1, required=True, metavar="EXISTING_HOST:EXISTING_PORT")
-@click.option("--cluster-slave", is_flag=True, help="Add it as a replica.")
+@click.option("--cluster-slave", is_flag=True, help="Add the node as a replica.")
 @click.option(
     "--cluster-master-id",
     metavar="ID",
@@ -295,8 +295,8 @@ def del_node_command(common: Common, address: str, node_id: str) -> int:
 @command("call", context_settings={"ignore_unknown_options": True})
 @click.argument("address", metavar="HOST:PORT")
 @click.argument("words", nargs=-1, required=True, metavar="COMMAND ARG ...")
-@click.option("--cluster-only-masters", is_flag=True, help="Only on masters.")
-@click.option("--cluster-only-replicas", is_flag=True, help="Only on replicas.")
+@click.option("--cluster-only-masters", is_flag=True, help="Run only on masters.")
+@click.option("--cluster-only-replicas", is_flag=True, help="Run only on replicas.")
 @click.option("-e", "errors_count", is_flag=True, help="Exit with 1 if a node replies with an error.")
 def call_command(
     common: Common,
@@ -336,12 +336,10 @@ def set_timeout_command(common: Common, address: str, milliseconds: int) -> int:
 
 @command("import")
 @_ADDRESS
-@click.option(
-    "--cluster-from", metavar="HOST:PORT", help="The server that has the keys. It must not be a cluster node."
-)
-@click.option("--cluster-from-user", metavar="NAME", help="User name for that server.")
-@click.option("--cluster-from-pass", metavar="PASSWORD", help="Password for that server.")
-@click.option("--cluster-from-askpass", is_flag=True, help="Ask for the password for that server.")
+@click.option("--cluster-from", metavar="HOST:PORT", help="The source server. It must not be a cluster node.")
+@click.option("--cluster-from-user", metavar="NAME", help="User name for the source server.")
+@click.option("--cluster-from-pass", metavar="PASSWORD", help="Password for the source server.")
+@click.option("--cluster-from-askpass", is_flag=True, help="Ask for the password for the source server.")
 @click.option("--cluster-copy", is_flag=True, help="Copy the keys instead of moving them.")
 @_TIMEOUT
 @_REPLACE

@@ -49,21 +49,27 @@ class _KeepsWords(click.Command):
     cls=_KeepsWords, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
 )
 @node_options(default_port=str(FIRST_PORT))
-@click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when all are ready.")
-@click.option("--web", is_flag=True, help="Serve a live page with a picture and controls. This allows FAULT.")
+@click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when the nodes are ready.")
 @click.option(
-    "--detach", is_flag=True, help="Return when all are ready, and leave them running until `down`."
+    "--web",
+    is_flag=True,
+    help="Serve a web page that shows and controls the cluster. Also enables the FAULT command.",
+)
+@click.option(
+    "--detach",
+    is_flag=True,
+    help="Run in the background, and return once the nodes are ready. Stop them with `down`.",
 )
 @click.option(
     "--name",
     default="",
     metavar="NAME",
-    help="With --detach: a name by which `down` and `status` find the cluster from any directory.",
+    help="Name a detached cluster, so that `down` and `status` can find it from any directory.",
 )
 @click.option(
     "--end-with-parent",
     is_flag=True,
-    help="End when the program that started this one ends, or closes the pipe that is standard input.",
+    help="Stop when the parent process exits or closes standard input, which must be a pipe.",
 )
 @click.option("--in-background", is_flag=True, hidden=True)
 @click.pass_context
@@ -78,9 +84,9 @@ def up(
     in_background: bool,
     **options: object,
 ) -> int:
-    """Run a whole cluster until Ctrl-C, or with --detach until `down`.
+    """Start a local cluster. Stop it with Ctrl-C, or with `down` if you used --detach.
 
-    Any directive of redis.conf may be given for all nodes: --cluster-node-timeout 500, --requirepass secret.
+    You can pass any redis.conf directive as an option for all nodes, such as --cluster-node-timeout 500.
     """
     if name and not detach:
         raise click.UsageError("--name needs --detach.")
@@ -117,9 +123,10 @@ def _parent_pid(*, detach: bool) -> int:
 @program.command()
 @click.argument("name", default="", metavar="[NAME]")
 def down(name: str) -> int:
-    """End the cluster that `up --detach` has started from this directory, or the one with that --name.
+    """Stop a cluster that was started with `up --detach`.
 
-    With --dir, it saves its data first. If there is no such cluster, the exit code is 0, too.
+    Without NAME, stops the cluster that was started from the current directory. A cluster with --dir saves
+    its data first. The exit code is 0 even if no cluster is running.
     """
     from pyredis_cluster.cli.up import detaching
 
@@ -149,15 +156,15 @@ class _WithCommand(click.Command):
     "variables",
     multiple=True,
     metavar="NAME=TEMPLATE",
-    help="Set another variable, such as CACHE={url} or SEED={host}:{port}; may be given several times.",
+    help="Set an extra environment variable, such as CACHE={url} or SEED={host}:{port}. Can be repeated.",
 )
 @tool_options
 @click.pass_context
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
     """Run a command, such as a test suite, with a new cluster.
 
-    The command finds the nodes in REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES, and may send them FAULT.
-    They end with the command, and the exit code is the command's.
+    The command gets the addresses in REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. It can send FAULT to
+    inject faults. When it exits, `run` stops the nodes and returns the same exit code.
     """
     from pyredis_cluster.cli.run.suite import run_suite
     from pyredis_cluster.deployment.environment import parse_templates
@@ -180,8 +187,8 @@ def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, 
 
 @program.command()
 @click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_take_address)
-@click.option("--watch", is_flag=True, help="Update the output until q or Ctrl-C.")
-@click.option("--web", is_flag=True, help="Serve a live page of the cluster, read-only, until Ctrl-C.")
+@click.option("--watch", is_flag=True, help="Keep refreshing until you press q or Ctrl-C.")
+@click.option("--web", is_flag=True, help="Show the cluster on a read-only web page.")
 @click.option(
     "--interval",
     type=click.FloatRange(0.1, 3600),
@@ -208,8 +215,9 @@ def status(
 ) -> int:
     """Show the nodes of a cluster, their slots, and how far replicas are behind.
 
-    The address or redis:// URL may be that of any node. NAME is that of `up --detach`. The default is the
-    detached cluster of this directory, or else 127.0.0.1:7000. The exit code is 1 if there are problems.
+    Pass the address or redis:// URL of any node, or the name of a detached cluster. The default is the
+    cluster that `up --detach` started from this directory, or else 127.0.0.1:7000. The exit code is 1 if
+    there are problems.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials

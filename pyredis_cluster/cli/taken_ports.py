@@ -57,7 +57,7 @@ def describe_taken(
             if sys.platform == "win32":
                 lines.append(RESERVED)
             elif port < _FIRST_PORT_FOR_ALL:
-                lines.append(f"Ports below {_FIRST_PORT_FOR_ALL} are for the administrator.")
+                lines.append(f"Ports below {_FIRST_PORT_FOR_ALL} need administrator rights.")
             continue
         owner = owner_of(port)
         lines.append(f"{what} is taken" + (f" by {owner}." if owner else "."))

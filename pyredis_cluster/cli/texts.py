@@ -56,10 +56,10 @@ Examples:
        pyredis-cluster --port 7000 --cluster-enabled yes
        pyredis-cluster /etc/myredis.conf --loglevel verbose -
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
-       pyredis-cluster run -- npm test (run a command with a cluster of its own)
+       pyredis-cluster run -- npm test (run a command with its own cluster)
        pyredis-cluster cli -c -p 7000 (type commands, as in redis-cli)
        pyredis-cluster status 127.0.0.1:7000 --watch (watch the state of a cluster)
-       pyredis-cluster cluster check 127.0.0.1:7000 (what redis-cli --cluster check does)"""
+       pyredis-cluster cluster check 127.0.0.1:7000 (like redis-cli --cluster check)"""
 
 NO_MEMORY_TEST = "--test-memory is not supported: use a tool that tests memory, such as memtester."
 

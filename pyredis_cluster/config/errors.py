@@ -1,4 +1,4 @@
-"""Errors in configuration files, worded as the emulated version does, with hints that help to mend them."""
+"""Errors in configuration files, worded as the emulated version does, with hints that help to fix them."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ def old_connections_of(option: bool | str) -> OldConnections | None:
     if option == "close":
         return "close"
     if option is not False:
-        raise ValueError(f"endpoint {option!r}: it is True, False, or 'close' to close old connections")
+        raise ValueError(f"endpoint {option!r}: must be True, False, or 'close' to close old connections")
     return None
 
 

@@ -86,7 +86,7 @@ def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
             raise ValueError(f"{text!r} is not NAME=TEMPLATE, such as CACHE={{url}}")
         for name in _FIELD.findall(found[2]):
             if name not in FIELDS:
-                raise ValueError(f"{text!r}: there is no field {{{name}}}, but {', '.join(FIELDS)}")
+                raise ValueError(f"{text!r}: there is no field {{{name}}}; choose from {', '.join(FIELDS)}")
         templates[found[1]] = found[2]
     return templates
 

@@ -135,7 +135,10 @@ class NodeFaults:
     def _reply(self, action: Action, argument: str = "", **requests: Unpack[Requests]) -> int:
         unknown = requests.keys() - Requests.__annotations__.keys()
         if unknown:
-            raise TypeError(f"a fault has no {', '.join(unknown)}, but {', '.join(Requests.__annotations__)}")
+            raise TypeError(
+                f"a fault has no option {', '.join(unknown)}; choose from"
+                f" {', '.join(Requests.__annotations__)}"
+            )
         names = _words(requests.get("commands", ()))
         _check_commands(names, self._server.state.table)
         key, times, probability = requests.get("key"), requests.get("times"), requests.get("probability", 1.0)
@@ -147,7 +150,7 @@ class NodeFaults:
         slots = requests.get("slots", ALL_SLOTS)
         after = requests.get("after", 0)
         if after < 0:
-            raise ValueError(f"after {after}: the number of requests that pass first is at least 0")
+            raise ValueError(f"after {after}: must be at least 0")
         made = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
         return self._begin(made)
 
@@ -187,9 +190,9 @@ class NodeFaults:
         log says so. Returns the number of the fault. Raises ValueError if there is no such client.
         """
         if not seconds > 0:
-            raise ValueError(f"seconds {seconds}: a black hole lasts longer than 0 s")
+            raise ValueError(f"seconds {seconds}: must be above 0")
         if client_id is not None and client_id < 1:
-            raise ValueError(f"client_id {client_id}: it is the number that CLIENT ID returns")
+            raise ValueError(f"client_id {client_id}: must be the number that CLIENT ID returns")
         duration_ms = 0 if math.isinf(seconds) else 1000 * seconds
         try:
             return int(self._call(lambda: self._faults.black_hole(duration_ms, client_id or 0)))
@@ -236,11 +239,11 @@ class NodeFaults:
         _check_probability(probability)
         cluster = self._server.state.cluster
         if cluster is None:
-            raise StateError("this server is no node of a cluster")
+            raise StateError("this server is not a cluster node")
         owners = tuple((run, _address(address)) for run, address in (slots or {}).items())
         told = FalseTopology(stale, owners, tuple(map(_address, without)), no_hosts)
         if told == FalseTopology():
-            raise ValueError("what is to be false: stale, slots, without or no_hosts?")
+            raise ValueError("pass at least one of stale, slots, without and no_hosts")
         return self._begin(TopologyFault(cluster, told, times, probability))
 
     def notify(self, name: str, *arguments: str | int) -> int:
@@ -308,17 +311,17 @@ def _check_commands(names: Iterable[str], table: CommandTable) -> None:
 def _check_wires(names: Iterable[str]) -> None:
     unknown = sorted(set(names) - _WIRES)
     if unknown:
-        raise ValueError(f"there is no wire {unknown[0]!r}, but {', '.join(sorted(_WIRES))}")
+        raise ValueError(f"there is no wire {unknown[0]!r}; choose from {', '.join(sorted(_WIRES))}")
 
 
 def _check_times(times: int | None) -> None:
     if times is not None and times < 1:
-        raise ValueError(f"times {times}: a fault comes about once at least")
+        raise ValueError(f"times {times}: must be at least 1")
 
 
 def _check_probability(probability: float) -> None:
     if not 0 < probability <= 1:
-        raise ValueError(f"probability {probability}: it is above 0, and at most 1")
+        raise ValueError(f"probability {probability}: must be above 0 and at most 1")
 
 
 def _address(text: str) -> Address:

@@ -314,7 +314,7 @@ class LocalNode(ABC):
 
     @final
     def snapshot(self) -> Data:
-        """Copy all keys with their remaining time to live. Pass the result to `restore`. O(data).
+        """Copy all keys with their remaining TTL. Pass the result to `restore`. O(data).
 
         Raises RuntimeError if the server is down.
         """
@@ -324,7 +324,7 @@ class LocalNode(ABC):
     def restore(self, snapshot: Data) -> None:
         """Replace all data with that of a snapshot, which may come from another server. O(data).
 
-        Keys get the remaining time to live that they had when the snapshot was taken. Replicas get the data,
+        Keys get the remaining TTL that they had when the snapshot was taken. Replicas get the data,
         too. Raises RuntimeError if the server is a replica, is down, or has fewer databases than the snapshot
         needs.
         """

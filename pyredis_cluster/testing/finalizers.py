@@ -1,7 +1,7 @@
 """Keeps the finalizers of a test's objects out of the servers' code.
 
 The garbage collector runs in whichever thread allocates an object, and calls `__del__` there. If that sends a
-command while the servers' code is interrupted, it waits for ever. Turning the collector off would change a
+command while the servers' code is interrupted, it waits forever. Turning the collector off would change a
 setting that the test's threads see. So a collection that begins in the servers' code runs, but finds nothing:
 a callback holds all objects until it is over. A later collection in another thread frees them.
 

@@ -239,7 +239,7 @@ def _options(request: pytest.FixtureRequest, kind: type[Any], marker: str) -> di
     """
     closest = request.node.get_closest_marker(marker)
     if closest is not None and closest.args:
-        raise ValueError("the marker takes options by name only")
+        raise ValueError("the marker accepts options by name only")
     if closest is None and is_shared(request.config, marker):
         raise ValueError("this fixture cannot control servers that xdist workers share: run pytest with -n 0")
     return _checked(kind, options_of(request.config, marker, closest.kwargs if closest is not None else {}))
@@ -250,7 +250,7 @@ def _checked(kind: type[Any], options: dict[str, Any]) -> dict[str, Any]:
     known = inspect.signature(kind).parameters if options else ()
     unknown = [name for name in options if name not in known]
     if unknown:
-        raise ValueError(f"there is no option {unknown[0]!r}, but {', '.join(known)}")
+        raise ValueError(f"there is no option {unknown[0]!r}; choose from {', '.join(known)}")
     return options
 
 

@@ -103,7 +103,7 @@ async def test_in_virtual_time():
 
 
 def test_a_wrong_value():
-    with pytest.raises(ValueError, match="endpoint 'drop': it is True, False, or 'close'"):
+    with pytest.raises(ValueError, match="endpoint 'drop': must be True, False, or 'close'"):
         Cluster(endpoint="drop")
 
 

@@ -299,7 +299,7 @@ def test_clusters(name, count):
     ("kind", "options", "reason"),
     [
         (Server, {"hosted": "aws"}, "there is no profile 'aws', but azure-cache, "),
-        (Server, {"hosted": "azure-cache@5"}, "there is no version '5', but 6.0, 6.2"),
+        (Server, {"hosted": "azure-cache@5"}, "there is no version '5'; choose from 6.0, 6.2"),
         (Server, {"hosted": "absent.toml"}, "absent.toml: No such file"),
         (Server, {"hosted": "memorystore", "endpoint": True}, "has an endpoint already"),
         (SentinelGroup, {"hosted": "memorystore", "sentinels": 3}, "has no sentinels"),
@@ -457,7 +457,7 @@ def test_a_directory_remembers_its_profile(tmp_path):
     [
         ("--hosted aws", "there is no profile 'aws'"),
         ("--check-for aws", "there is no profile 'aws'"),
-        ("--check-for memorystore --check-for azure-cache", "takes one service"),
+        ("--check-for memorystore --check-for azure-cache", "accepts one service"),
         ("--hosted memorystore --sentinels 3", "--sentinels cannot be used with --hosted"),
         ("--hosted memorystore --primaries 3", "is a primary with replicas, not a cluster"),
         (f"--hosted {SERVERLESS} --replicas 1", "is a cluster of one node, not a primary with replicas"),

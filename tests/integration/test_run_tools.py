@@ -82,7 +82,7 @@ def test_all_kinds_at_once_with_a_report_in_json(tmp_path):
     assert {point.partition(":")[0] for point in report["failed"]} == {"lost_write", "outage", "readonly"}
     assert len(report["passed"] + report["failed"]) == 28
     assert report["not_applicable"] == ["reshard", "stale_read", "expiry", "reordered"]
-    assert "Could not apply without a key in a cluster: reshard. Use " in text
+    assert "Not tried: reshard. Requires a key in a cluster. Use " in text
 
 
 def test_the_search_with_a_baseline(tmp_path):
@@ -174,7 +174,10 @@ raise SystemExit(main())
     done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, timeout=120)
     assert done.returncode == 1
     assert "--fault-at lost_reply:incr:1" in done.stderr
-    assert "KeyError: 'bug'\nThis is a bug of pyredis-cluster, at the point late_reply:incr:1." in done.stderr
+    assert (
+        "KeyError: 'bug'\nThis is a bug in pyredis-cluster, at the injection point late_reply:incr:1."
+        in done.stderr
+    )
 
 
 @pytest.mark.parametrize("tool", ["--faults", "--find-bugs"])
@@ -212,7 +215,7 @@ elif ask('INCRBY b 0') != ':1':
     os.wait()
 """
     options = ("--standalone", "--fault-kinds", "lost_reply", "--fault-timeout", "1")
-    assert "no end" in run_with(tmp_path, program, *options)[1]
+    assert "  timeout:" in run_with(tmp_path, program, *options)[1]
     command = Path(f"/proc/{(tmp_path / 'pid').read_text()}/cmdline")
     assert not command.exists() or not command.read_bytes()
 
@@ -229,7 +232,7 @@ def test_the_check_names_the_lines_and_tests_of_pytest(tmp_path):
 
 def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
     code, text = run_with(tmp_path, "ask('GET a'); sys.exit(4)", "--standalone", "--faults")
-    assert (code, text.strip()) == (4, "The command fails without a fault, so none was tried.")
+    assert (code, text.strip()) == (4, "The command fails without a fault, so no faults were tried.")
 
 
 @pytest.mark.parametrize(

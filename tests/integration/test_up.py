@@ -32,7 +32,7 @@ The cluster is ready: 3 primaries, all slots.
   redis-py    RedisCluster("127.0.0.1", {0})
   look        pyredis-cluster status 127.0.0.1:{0} --watch
 
-Nothing is kept; with --dir DIRECTORY it comes back.
+Data is not saved. Use --dir DIRECTORY to keep it.
 Ctrl-C ends it.
 """
 

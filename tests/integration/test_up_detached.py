@@ -54,7 +54,7 @@ def test_up_status_and_down(call: Call, way: tuple[str, ...]) -> None:
     assert first.stdout.startswith("The cluster is ready: 3 primaries")
     assert first.stdout.endswith("`pyredis-cluster down` ends it.\n")
     again = call(*options, "--json")
-    assert (again.returncode, again.stderr) == (0, "The cluster of this directory runs already.\n")
+    assert (again.returncode, again.stderr) == (0, "The cluster of this directory is already running.\n")
     told = json.loads(again.stdout)
     assert told["startup_nodes"][0] in first.stdout
     assert call("status").returncode == call("status", told["url"], directory="other").returncode == 0
@@ -173,7 +173,7 @@ def test_a_failed_start_says_why(call: Call) -> None:
     [
         (["up", "--detach", "--nothing", "1"], 2, "No such option or directive: --nothing"),
         (["up", "--name", "a"], 2, "--name needs --detach"),
-        (["down", "../a"], 1, "is no name for a cluster"),
+        (["down", "../a"], 1, "is not a valid cluster name"),
         (["status", "http://127.0.0.1:1"], 2, "A URL is redis://"),
         (["stauts"], 1, "Did you mean `pyredis-cluster status`?"),
         (["stop"], 1, "Did you mean `pyredis-cluster down`?"),

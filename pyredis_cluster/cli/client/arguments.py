@@ -121,7 +121,7 @@ class _Task:
     type=click.IntRange(1, HIGHEST_PORT),
     default=_PORT,
     metavar="PORT",
-    help=f"Its port; {_PORT} by default.",
+    help=f"The server's port; {_PORT} by default.",
 )
 @click.option("-s", "path", metavar="PATH", help="A Unix socket instead of host and port.")
 @click.option(
@@ -140,18 +140,20 @@ class _Task:
     help=f"The time limit for connecting; {CONNECT_LIMIT_S:g} by default, and 0 for none.",
 )
 @click.option("-4", "prefers_ipv4", is_flag=True, help="Try the host's IPv4 addresses first.")
-@click.option("-6", "prefers_ipv6", is_flag=True, help="Try its IPv6 addresses first.")
+@click.option("-6", "prefers_ipv6", is_flag=True, help="Try the host's IPv6 addresses first.")
 @click.option(
     "-a", "--pass", "password", metavar="PASSWORD", help=f"The password. {PASSWORD_VARIABLE} is safer."
 )
 @user_option
 @askpass_option
 @click.option("--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn about a password in -a or -u.")
-@click.option("-n", "database", type=int, default=0, metavar="NUMBER", help="The database.")
-@click.option("-c", "follows_redirections", is_flag=True, help="Follow a cluster's MOVED and ASK.")
+@click.option("-n", "database", type=int, default=0, metavar="NUMBER", help="The database number.")
+@click.option("-c", "follows_redirections", is_flag=True, help="Follow MOVED and ASK redirections.")
 @click.option("-2", "resp2", is_flag=True, help="Use RESP2; the default, except with --json.")
 @click.option("-3", "resp3", is_flag=True, help="Use RESP3.")
-@click.option("-r", "times", type=int, default=1, metavar="N", help="Run COMMAND N times; -1 is without end.")
+@click.option(
+    "-r", "times", type=int, default=1, metavar="N", help="Run COMMAND N times; -1 repeats forever."
+)
 @click.option(
     "-i",
     "interval_s",
@@ -160,28 +162,33 @@ class _Task:
     metavar="SECONDS",
     help="Pause after each request.",
 )
-@click.option("-x", "reads_last_word", is_flag=True, help="Standard input is the last argument of COMMAND.")
+@click.option("-x", "reads_last_word", is_flag=True, help="Read the last argument from standard input.")
 @click.option("-e", "fails_at_errors", is_flag=True, help="Exit with 1 if COMMAND gets an error reply.")
-@click.option("--raw", is_flag=True, help="Print values alone; the default in a pipe.")
+@click.option("--raw", is_flag=True, help="Print raw values; the default when output is piped.")
 @click.option("--no-raw", is_flag=True, help="Print types and quotes; the default in a terminal.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
-@click.option("--csv", is_flag=True, help="Print values with commas between them.")
-@click.option("-d", "delimiter", default="\n", metavar="TEXT", help="With --raw, the text between values.")
-@click.option("-D", "end", default="\n", metavar="TEXT", help="With --raw, the text after each reply.")
+@click.option("--csv", is_flag=True, help="Print comma-separated values.")
+@click.option(
+    "-d", "delimiter", default="\n", metavar="TEXT", help="With --raw, the delimiter between values."
+)
+@click.option("-D", "end", default="\n", metavar="TEXT", help="With --raw, the delimiter after each reply.")
 @click.option(
     "--show-pushes",
     type=bool,
     default=None,
     metavar="yes|no",
-    help="Print messages of RESP3; yes in a terminal.",
+    help="Print RESP3 push messages; on by default in a terminal.",
 )
 @click.option(
-    "--eval", "script", metavar="FILE", help="Run a Lua script; keys, a comma and arguments follow."
+    "--eval",
+    "script",
+    metavar="FILE",
+    help="Run a Lua script. Separate its keys from its arguments with a comma.",
 )
 @click.option("--scan", "scans", is_flag=True, help="List the keys of the server.")
-@click.option("--pattern", metavar="PATTERN", help="With --scan, only the keys that match.")
+@click.option("--pattern", metavar="PATTERN", help="With --scan, list only matching keys.")
 @click.option("--count", type=int, default=10, metavar="N", help="With --scan, the COUNT of each request.")
-@click.option("--pipe", "pipes", is_flag=True, help="Send standard input as it is, and count the replies.")
+@click.option("--pipe", "pipes", is_flag=True, help="Send raw Redis protocol from standard input.")
 @click.option(
     "--pipe-timeout",
     type=click.FloatRange(0, 1e6),
@@ -189,15 +196,15 @@ class _Task:
     metavar="SECONDS",
     help="With --pipe, the time limit for a reply; 30 by default, and 0 for none.",
 )
-@click.option("--verbose", is_flag=True, help="Say more in `--cluster rebalance`; nothing else changes.")
+@click.option("--verbose", is_flag=True, help="Print more detail. Only affects `--cluster rebalance`.")
 @tls_options
 @click.version_option(__version__, "--version", "-v", message="pyredis-cli %(version)s")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[COMMAND [ARGUMENT ...]]")
 def client(*, tls: TlsOptions | None, **options: Any) -> int:
     """Send a command to a Redis server, as redis-cli does.
 
-    Without a command, it shows a prompt or runs the lines of standard input. `--cluster help` lists the
-    commands that create and look after a cluster.
+    Without a command, it shows a prompt or reads commands from stdin. `--cluster help` lists the
+    commands that create and manage a cluster.
     """
     task = _Task(**{name: options[name] for name in _Task.__slots__})
     if task.words and (task.scans or task.pipes):

@@ -21,7 +21,7 @@ async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None
     began_s = real_time.monotonic()
     first, exit_code = await runner.injecting(suite, None, run_once)
     if exit_code:
-        complain("The command fails without a fault, so none was tried.")
+        complain("The command fails without a fault, so no faults were tried.")
         return exit_code
     campaign = Campaign(choice, first, real_time.monotonic() - began_s)
 

@@ -39,7 +39,9 @@ class BugSearch:
         with with_callers(suite, has_old_baseline=self.request.baseline.is_outdated) as (asking, locate):
             first, exit_code = await self.runner.injecting(asking, None, output.run, locate)
         if exit_code:
-            complain("\n".join([*output.lines, "The command fails without a fault, so none was tried."]))
+            complain(
+                "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
+            )
             return exit_code
         test, usual = Test("", first, real_time.monotonic() - began_s), output.steady_lines
         limit_s = max(_LEAST_LIMIT_S, 50 * test.duration_s) if self.has_time_limit else math.inf

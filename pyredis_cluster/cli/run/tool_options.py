@@ -22,96 +22,99 @@ _OPTIONS: Final = (
     click.option(
         "--cluster-check",
         is_flag=True,
-        help="Report the requests that would fail or mislead on a cluster. Errors make the exit code 1.",
+        help="Report the requests that would fail or behave differently on a cluster. Exits with 1 on"
+        " errors.",
     ),
     click.option(
         "--check-for",
         multiple=True,
         metavar="NAME|FILE",
-        help="Report the requests that a hosted service would refuse. The names are those of --hosted."
-        " By default the command then gets one server.",
+        help="Report the requests that a managed service would reject. Accepts the same names as --hosted."
+        " Starts a single server by default.",
     ),
     click.option(
         "--cluster-check-json",
         type=click.Path(dir_okay=False, writable=True),
         metavar="FILE",
-        help="Write that report as JSON, too.",
+        help="Also write the check's report to this JSON file.",
     ),
     click.option(
         "--cluster-allow",
         multiple=True,
         metavar="'RULE [COMMAND [KEY]]'",
-        help="A case that the cluster check accepts; may be given several times.",
+        help="Ignore matching findings in the cluster check. Can be repeated.",
     ),
     click.option(
         "--find-bugs",
         is_flag=True,
-        help="Repeat the command with faults, and report the bugs that show. They make the exit code 1.",
+        help="Repeat the command with injected faults, and report any bugs. Exits with 1 on errors.",
     ),
     click.option(
         "--fail-on",
         type=click.Choice(["error", "warning"]),
-        help="The lowest level of a finding that fails --find-bugs."
-        "  [default: error, or warning with --fault-kinds]",
+        help="Minimum severity that makes --find-bugs fail.  [default: error, or warning with --fault-kinds]",
     ),
     click.option(
         "--baseline",
         type=click.Path(dir_okay=False, path_type=Path),
         metavar="FILE",
-        help="Known findings of the check and the search, which do not fail the run.",
+        help="File of known findings, which do not fail the run.",
     ),
-    click.option("--baseline-update", is_flag=True, help="Add the findings of this run to that file."),
+    click.option("--baseline-update", is_flag=True, help="Add this run's findings to the baseline."),
     click.option(
         "--faults",
         is_flag=True,
-        help="Run the command again and again, with a fault at each of its requests. It must always pass.",
+        help="Repeat the command, injecting one fault per run. Every run must pass.",
     ),
     click.option(
         "--faults-json",
         type=click.Path(dir_okay=False, writable=True, path_type=Path),
         metavar="FILE",
-        help="Write the results of --faults or --find-bugs as JSON, too.",
+        help="Also write the results of --faults or --find-bugs to this JSON file.",
     ),
     click.option(
         "--fault-kinds",
         metavar="KIND,...",
-        help="By default lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. There"
-        " are also restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race and"
-        " reordered; `all` tries every kind. The search has its own default, and also app_crash.",
+        help="Faults to inject. --faults defaults to lost_request, lost_reply, lost_write, kill, failover,"
+        " reshard and stale_read. You can also choose restart, outage, dead, frozen, black_hole,"
+        " late_reply, readonly, expiry, race, reordered or `all`. --find-bugs adds app_crash, and"
+        " defaults to everything except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
         type=click.IntRange(1),
         metavar="RUNS",
-        help="The most runs with a fault.  [default: 100]",
+        help="Maximum number of runs with a fault.  [default: 100]",
     ),
-    click.option("--fault-seed", type=int, metavar="SEED", help="Chooses the runs if there could be more."),
+    click.option(
+        "--fault-seed", type=int, metavar="SEED", help="Random seed for sampling the injection points."
+    ),
     click.option(
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="How long an outage lasts, in real time. No reply is later than this.  [default: 10]",
+        help="Duration of an outage, and maximum delay of a late reply.  [default: 10]",
     ),
     click.option(
         "--fault-timeout",
         type=click.FloatRange(0, 86400, min_open=True),
         metavar="SECONDS",
-        help="Ends a run with a fault.  [default: 30 s and five times the undisturbed run]",
+        help="Time limit for each run with a fault.  [default: 30 s plus five times the normal run]",
     ),
     click.option(
         "--fault-jobs",
         type=click.IntRange(1, 64),
         metavar="RUNS",
-        help="How many runs with a fault go on at once, each on nodes of its own.  [default: 1]",
+        help="Number of parallel runs. Each run gets its own nodes.  [default: 1]",
     ),
     click.option(
         "--fault-allow-exit",
         type=int,
         multiple=True,
         metavar="CODE",
-        help="An exit code with which a run with a fault may end; may be given several times.",
+        help="Do not treat this exit code as a failure after a fault. Can be repeated.",
     ),
-    click.option("--fault-at", metavar="POINT", help="Replay the one run that a report names."),
+    click.option("--fault-at", metavar="POINT", help="Replay a single injection point from a report."),
 )
 
 
@@ -136,7 +139,7 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     tool = "--find-bugs" if values["find_bugs"] else "--faults"
     check = "--check-for" if values["check_for"] else "--cluster-check"
     if len(values["check_for"]) > 1:
-        raise click.UsageError("--check-for takes one service: run the command once for each.")
+        raise click.UsageError("--check-for accepts one service: run the command once for each.")
     if checks and injects:
         raise click.UsageError(f"{check} cannot be used with {tool}: run one after the other.")
     if values["find_bugs"] and values["faults"]:
@@ -145,7 +148,7 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     if values["fail_on"] and not (values["find_bugs"] or is_replay):
         raise click.UsageError("--fail-on needs --find-bugs.")
     if (values["baseline"] or values["baseline_update"]) and not (checks or values["find_bugs"] or is_replay):
-        raise click.UsageError("A baseline needs --find-bugs or --cluster-check, or --check-for.")
+        raise click.UsageError("A baseline needs --find-bugs, --cluster-check or --check-for.")
     if (checks or injects) and values["processes"]:
         raise click.UsageError(f"{check} and {tool} need all nodes in one process, not --processes.")
     if injects and values["directory"]:

@@ -63,15 +63,15 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.Choice(["keep", "close"]),
             is_flag=False,
             flag_value="keep",
-            help="Let --port be an address that follows the primary, as with a hosted service; the nodes get"
-            " the next ports. When it moves, old connections are kept (the default) or closed.",
+            help="Forward --port to the current primary, as a managed service does. The nodes use the"
+            " following ports. After a failover, old connections are kept (the default) or closed.",
         ),
         click.option(
             "--hosted",
             metavar="NAME|FILE",
-            help="Start the nodes of a hosted service behind its endpoint, and refuse what it refuses:"
-            " elasticache, elasticache-serverless, azure-cache, azure-managed, azure-managed-oss,"
-            " memorystore, NAME@VERSION, or a .toml file.",
+            help="Emulate a managed service, including its disabled commands: elasticache,"
+            " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
+            " NAME@VERSION, or a .toml file.",
         ),
         click.option(
             "--port",
@@ -79,20 +79,20 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             metavar="PORT|auto",
             default=default_port,
             show_default=True,
-            help="Port of the first node; the others have the next ones. Cluster nodes also use their"
-            " port + 10000. `auto` finds free ports.",
+            help="Port of the first node. The other nodes use the following ports. Cluster nodes also use"
+            " their port + 10000. `auto` finds free ports.",
         ),
         click.option(
             "--bind",
             multiple=True,
             metavar="ADDRESS",
-            help="Address to listen on; may be given several times.  [default: 127.0.0.1 and ::1]",
+            help="Address to listen on. Can be repeated.  [default: 127.0.0.1 and ::1]",
         ),
         click.option(
             "--announce",
             metavar="HOST[:PORT]",
-            help="Address that clients on other machines are told, if ports are forwarded. PORT is that of"
-            " the first node.",
+            help="Address to advertise to remote clients when ports are forwarded. PORT is the first node's"
+            " public port.",
         ),
         click.option(
             "--dir",
@@ -105,7 +105,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "config_file",
             type=click.Path(),
             metavar="FILE",
-            help="A redis.conf for all nodes, except for directives such as port and dir.",
+            help="A redis.conf for all nodes. Per-node directives such as port and dir are ignored.",
         ),
         click.option(
             "--redis-version",
@@ -118,12 +118,13 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         click.option(
             "--modules",
             metavar="NAME,...",
-            help="Modules such as json,search; or all, or none.  [default: all as Redis 8, otherwise none]",
+            help="Modules to enable: a list such as json,search, or `all` or `none`.  [default: all for"
+            " Redis 8, otherwise none]",
         ),
         click.option(
             "--tls",
             is_flag=True,
-            help="Use TLS for clients and between the nodes, with new certificates in the directory.",
+            help="Generate certificates, and use TLS for all connections.",
         ),
         click.option("--processes", is_flag=True, help="Run each node in its own process."),
     )

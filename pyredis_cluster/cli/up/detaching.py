@@ -46,14 +46,14 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
             write_privately(str(home.options), digest)
             cluster = _start(home, words)
         elif (found := home.find()) is None:
-            raise UpError(f"The cluster is starting or ending. Its output is in {home.log}.")
+            raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
         elif home.options.read_text() != digest:
             raise UpError(
-                f"{_sentence(found)} runs already, with other options. `{down_command(name)}` ends it."
+                f"{_sentence(found)} is already running with other options. `{down_command(name)}` ends it."
             )
         else:
             cluster = found
-            complain(f"{_sentence(cluster)} runs already.")
+            complain(f"{_sentence(cluster)} is already running.")
     print(cluster.json_line if as_json else cluster.table, flush=True)
     return 0
 
@@ -88,8 +88,8 @@ def down(name: str) -> int:
     if (cluster := home.unlocked()) is not None:
         home.stop.touch()
         raise UpError(
-            f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not react. It"
-            f" ends when it goes on. If it no longer exists, delete {home.path}."
+            f"The lock file of the cluster is lost, and its process (pid {cluster.pid}) does not respond. It"
+            f" will stop as soon as it resumes. If it no longer exists, delete {home.path}."
         )
     if not home.is_occupied():
         others = [
@@ -111,7 +111,9 @@ def down(name: str) -> int:
                 )
             if time.monotonic() > end_s and home.stop.exists():
                 whose = f" (pid {cluster.pid})" if cluster is not None else ""
-                raise UpError(f"The process of the cluster{whose} does not react. It ends when it goes on.")
+                raise UpError(
+                    f"The process of the cluster{whose} does not respond. It will stop as soon as it resumes."
+                )
             time.sleep(POLL_S)
         home.clear()
     print(_output(home, printed) or "The cluster has ended.")

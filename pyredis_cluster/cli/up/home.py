@@ -74,7 +74,7 @@ class Home:
             return cls(_root() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
         if not _NAME.fullmatch(name):
             raise UpError(
-                f"{name!r} is no name for a cluster: use up to 64 letters, digits, `.`, `_` and `-`."
+                f"{name!r} is not a valid cluster name: use up to 64 letters, digits, `.`, `_` and `-`."
             )
         return cls(_root() / f"named-{name}")
 

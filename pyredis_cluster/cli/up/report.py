@@ -80,7 +80,8 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     """The message for a node that keeps running after Ctrl-C because its data cannot be saved."""
     return "\n  ".join(
         [
-            f"Node {host}:{port} cannot save its data, so it goes on. Ctrl-C again ends it without that.",
+            f"Node {host}:{port} cannot save its data, so it keeps running. Press Ctrl-C again to stop"
+            " without saving.",
             *reasons,
         ]
     )
@@ -312,11 +313,11 @@ def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list
     if again:
         notes.append(f"As in the last start: {', '.join([f'--{name}' for name in again])}.")
     if not options.is_local and is_open(config):
-        notes.append("Whoever reaches this host can use it: --requirepass sets a password.")
+        notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
     if options.directory is None:
-        notes.append("Nothing is kept; with --dir DIRECTORY it comes back.")
+        notes.append("Data is not saved. Use --dir DIRECTORY to keep it.")
     elif config.flag("appendonly") or config.save_points:
-        notes.append(f"Data and logs are in {options.directory}: with that it comes back.")
+        notes.append(f"Data and logs are in {options.directory}. Use the same --dir to restart.")
     else:
         notes.append(f"Logs are in {options.directory}. Data is not kept, as there are no save points.")
     return notes

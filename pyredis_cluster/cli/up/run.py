@@ -165,7 +165,5 @@ class _SignalHandler:
         self._fleet.kill()
         if self._temporary:
             shutil.rmtree(self._temporary, ignore_errors=True)
-        complain(
-            "Ended at once: data that was not saved is lost." if not self._temporary else "Ended at once."
-        )
+        complain("Stopped immediately: unsaved data is lost." if not self._temporary else "Ended at once.")
         os._exit(1)

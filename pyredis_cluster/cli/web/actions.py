@@ -101,7 +101,7 @@ class Actions:
             async with asyncio.timeout(_JOIN_LIMIT_S):
                 member = await self._watched.add_node()
         except TimeoutError:
-            raise RefusalError("The new node has not met all others yet. It goes on trying.") from None
+            raise RefusalError("The new node has not met all others yet. It keeps trying.") from None
         except (OSError, RuntimeError) as error:
             raise RefusalError(f"The node cannot be started: {error}") from None
         step = Step(f"{member.host}:{member.port}", ("CLUSTER", "REPLICATE", primary_id))

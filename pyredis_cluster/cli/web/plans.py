@@ -90,7 +90,7 @@ class Order:
     def port(self, node: Facts) -> str:
         """The port by which FAULT names a node."""
         if node.address not in self._own:
-            raise RefusalError(f"{node.address} runs in another process: end or pause it there.")
+            raise RefusalError(f"{node.address} runs in another process: stop or pause it there.")
         return node.address.rpartition(":")[2]
 
     def fault(self, *words: str | int, other_than: Facts | None = None) -> Step:
@@ -98,7 +98,7 @@ class Order:
         for node in self.survey.running:
             if node.address in self._own and node is not other_than and node.role != "sentinel":
                 return Step(node.address, ("FAULT", *words))
-        raise RefusalError("One server has to stay awake, to take the command that brings the others back.")
+        raise RefusalError("One server must keep running, so that it can restart the others.")
 
 
 def of_node(order: Order) -> Plan:

@@ -162,7 +162,7 @@ def _has_reached(node: LocalNode, name: str, phases: Collection[Phase], are_up: 
     if job.outcome in (None, Outcome.SUCCESS) if is_reached else are_up:
         return is_reached
     cause = (migrations.message_of(job) or migrations.state_of(job)) if is_reached else "a node is down"
-    driver.cancel(name)  # A Redis node would otherwise retry for ever.
+    driver.cancel(name)  # A Redis node would otherwise retry forever.
     raise _failure(cause)
 
 

@@ -143,7 +143,7 @@ def _keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[byt
 
 
 def _dump(node: LocalNode, index: int, key: bytes) -> tuple[int, bytes] | None:
-    """The time to live and the value of a key, as RESTORE takes them. None if it has expired."""
+    """The TTL and the value of a key, as RESTORE takes them. None if it has expired."""
     if node.server.state.keyspace.databases[index].peek(key) is None:
         return None
     ttl_ms, payload = (_run_in(node, index, (name, key)) for name in ("PTTL", "DUMP"))

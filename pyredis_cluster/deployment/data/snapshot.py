@@ -23,9 +23,9 @@ _SESSION_ID = 0
 
 @dataclass(frozen=True, slots=True)
 class Data:
-    """The keys of a server by database: each with its value in the format of DUMP, and its time to live.
+    """The keys of a server by database: each with its value in the format of DUMP, and its TTL.
 
-    The time to live is in milliseconds, 0 for keys that do not expire. It does not run down while the copy is
+    The TTL is in milliseconds, 0 for keys that do not expire. It does not run down while the copy is
     kept.
     """
 

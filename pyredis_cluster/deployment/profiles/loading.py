@@ -43,7 +43,7 @@ _KINDS: Final[dict[str, type]] = {
     "failover": str,
     "version": str,
 }
-_OF_RULE: Final = _KINDS | {"source": str, "date": datetime.date, "error": str, "mend": str, "but": list}
+_OF_RULE: Final = _KINDS | {"source": str, "date": datetime.date, "error": str, "fix": str, "but": list}
 _OF_FILE: Final[dict[str, type]] = {"title": str, "like": str, "rule": list}
 _WITH_ERROR: Final = (
     "refuse",
@@ -78,7 +78,9 @@ def load_profile(name: str) -> Profile:
     if at and service in built_in():
         return load_profile(service).at_version(version)
     if name not in built_in():
-        raise ProfileError(f"there is no profile {name!r}, but {', '.join(built_in())}, or a {SUFFIX} file")
+        raise ProfileError(
+            f"there is no profile {name!r}; choose from {', '.join(built_in())}, or a {SUFFIX} file"
+        )
     # Checking the names of commands would import their handlers. The tests do that for these files.
     return _Reader(DATA / f"{name}{SUFFIX}", lambda _: True).profile()
 
@@ -130,10 +132,12 @@ class _Reader:
         return Profile(self._file.get("title", base.title), [*base.rules, *rules])
 
     def _rule(self, table: dict[str, Any]) -> Rule:
-        self._check_keys(table, _OF_RULE)
+        self._check_keys(table, _OF_RULE | {"mend": str})
+        if "mend" in table and table.setdefault("fix", table["mend"]) != table["mend"]:
+            self._fail("mend", "`mend` is the old name of `fix`: keep only one of them")
         kinds = [key for key in table if key in _KINDS]
         if len(kinds) != 1:
-            self._fail("".join(kinds[1:2]), f"a rule has exactly one of {', '.join(_KINDS)}")
+            self._fail("".join(kinds[1:2]), f"a rule needs exactly one of {', '.join(_KINDS)}")
         kind = kinds[0]
         if not (table.get("source", "").strip() and "date" in table):
             self._fail("", "a rule needs its `source`, and the `date` on which that was read")
@@ -141,10 +145,10 @@ class _Reader:
             if key in table and kind not in of_kinds:
                 self._fail(key, f"`{key}` has no effect beside `{kind}`")
         if "error" in table and not re.match(r"[A-Z]+ ", table["error"]):
-            self._fail("error", "an error begins with its code, such as ERR")
+            self._fail("error", "an error must begin with its code, such as ERR")
         for field in re.findall(r"\{(\w+)\}", table.get("error", "")):
             self._check_choice(field, ("command", "key", "slot", "other_key", "other_slot"))
-        texts = {key: table[key] for key in ("source", "date", "error", "mend") if key in table}
+        texts = {key: table[key] for key in ("source", "date", "error", "fix") if key in table}
         return Rule(kind, self._value(kind, table[kind]), but=self._commands(table.get("but", ())), **texts)
 
     def _value(self, kind: str, value: Any) -> object:
@@ -173,7 +177,7 @@ class _Reader:
         if directive is None:
             self._fail(name, f"there is no directive {name!r}")
         if directive.name in _OF_DEPLOYMENT:
-            self._fail(name, f"{name} is not for a profile to set")
+            self._fail(name, f"{name} cannot be set in a profile")
         try:
             load_text(line_of(name, text))
         except ConfigFileError as error:

@@ -47,7 +47,7 @@ class Rule:
     source: str
     date: datetime.date
     error: str = ""
-    mend: str = ""
+    fix: str = ""
     but: tuple[str, ...] = ()
 
 
@@ -77,7 +77,7 @@ class Profile:
     def at_version(self, name: str) -> Profile:
         """This profile with a key of `VERSIONS` as its version. Raises ProfileError."""
         if name not in VERSIONS:
-            raise ProfileError(f"there is no version {name!r}, but {', '.join(VERSIONS)}")
+            raise ProfileError(f"there is no version {name!r}; choose from {', '.join(VERSIONS)}")
         chosen = Rule("version", name, "the version that you chose", datetime.date.today())
         return Profile(self.title, [*self.rules, chosen])
 

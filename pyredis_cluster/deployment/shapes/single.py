@@ -209,7 +209,7 @@ class Deployment(Generic[MemberT]):
         return self.nodes[0]
 
     async def snapshot(self) -> Data | ClusterSnapshot:
-        """Copy all keys with their remaining time to live. O(data)."""
+        """Copy all keys with their remaining TTL. O(data)."""
         return await (await self.primary()).call(LocalNode.snapshot)
 
     async def restore(self, snapshot: Any) -> None:

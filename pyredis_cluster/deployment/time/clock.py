@@ -106,8 +106,8 @@ class Clock:
             while end_s - time.time() > _LAST_S + _BETWEEN_JUMPS_S:
                 if jumps == _MOST_JUMPS:
                     raise StateError(
-                        f"after {delay_s - (end_s - time.time()):.0f} s time was moved no further: something "
-                        "sets a timer again and again, each for some seconds; advance by less at once"
+                        f"after {delay_s - (end_s - time.time()):.0f} s time was moved no further: a short"
+                        " timer keeps repeating; advance in smaller steps"
                     )
                 jumps += 1
                 time.jump(max(time.time(), min(time.next_long_timer_s(), end_s - _LAST_S - _BETWEEN_JUMPS_S)))

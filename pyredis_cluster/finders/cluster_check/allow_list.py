@@ -39,5 +39,5 @@ def _parse(entry: str) -> tuple[str, str, str]:
     rule, command, pattern, *_ = *words, _ANY, _ANY
     rule = rule.replace("-", "_")
     if rule != _ANY and rule not in RULES:
-        raise ValueError(f"{entry!r}: there is no rule {rule!r}, but {', '.join(RULES)}")
+        raise ValueError(f"{entry!r}: there is no rule {rule!r}; choose from {', '.join(RULES)}")
     return rule, command.lower(), pattern

@@ -97,7 +97,7 @@ def _violation(
     worded = replace(
         rule,
         problem=_PROBLEMS.get(kind, rule.problem).format(service=profile.title, value=broken.value),
-        advice=broken.mend or _remedy(rule, command),
+        advice=broken.fix or _remedy(rule, command),
         source=f"{broken.source} ({broken.date})",
     )
     return Violation(worded, command, keys, requests)

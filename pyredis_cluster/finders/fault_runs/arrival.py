@@ -87,7 +87,7 @@ class Arrival:
 
     @property
     def expiry_ms(self) -> int | None:
-        """When the first of the keys expires; None if none has a time to live."""
+        """When the first of the keys expires; None if none has a TTL."""
         db = self.session.call.db
         live = [key for key in self.keys if key in db.expires and db.peek_only(key) is not None]
         return min(map(db.expires.__getitem__, live), default=None)

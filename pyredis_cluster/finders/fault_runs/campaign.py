@@ -37,13 +37,13 @@ CACHED_RESULTS: Final = (
     "A cache of results has that effect: `go test` needs -count=1, and Gradle --rerun."
 )
 NO_REQUESTS: Final = (
-    "No fault was tried, because no test sent a request to a server of pyredis-cluster. "
-    "Do the tests use a mock, or another Redis on a fixed port? --redis-server-port puts ours there, and so"
-    " does --port of `run`."
+    "No fault was tried, because no test sent a request to a server of pyredis-cluster. Do the tests use a"
+    " mock, or another Redis on a fixed port? For a fixed port, pass --redis-server-port to pytest, or"
+    " --port to `run`."
 )
 _UNREPEATABLE: Final = (
-    "It also fails when it is repeated without a fault, so the runs with faults say nothing. "
-    "Does it keep state outside of Redis and its fixtures?"
+    "It also fails when it is repeated without a fault, so the runs with faults prove nothing. Does it keep"
+    " state outside of Redis and its fixtures?"
 )
 
 
@@ -65,13 +65,13 @@ class Choice:
     def __post_init__(self) -> None:
         self.kinds = checked_kinds(self.kinds)
         if not isinstance(self.budget, int) or self.budget < 0:
-            raise ValueError(f"budget {self.budget!r}: it is a number of runs")
+            raise ValueError(f"budget {self.budget!r}: must be a number of runs")
         if self.timeout_s is not None and not (
             isinstance(self.timeout_s, int | float) and self.timeout_s > 0
         ):
-            raise ValueError(f"timeout_s {self.timeout_s!r}: it is a number above 0")
+            raise ValueError(f"timeout_s {self.timeout_s!r}: must be a number above 0")
         if not (isinstance(self.outage_s, int | float) and 0 < self.outage_s < math.inf):
-            raise ValueError(f"outage_s {self.outage_s!r}: it is a number of seconds above 0")
+            raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
 
     def waiting_s(self, point: Point | None) -> float:
         """The seconds by which the fault of a point lengthens the limit."""
@@ -162,7 +162,7 @@ class Campaign(Engine[_Failed]):
             f"{count} not reached, because {reason}" for reason, count in self.tally.not_reached.items()
         ]
         parts += [
-            f"{count} of {kind} left out after {_MOST_ENDLESS} runs without end"
+            f"{count} of {kind} left out after {_MOST_ENDLESS} timeouts"
             for kind, count in self.tally.left_out.items()
             if not self.unrepeatable
         ]
@@ -198,7 +198,7 @@ class Campaign(Engine[_Failed]):
         if not self.point_count:
             kinds = ", ".join(self._choice.kinds)
             hints = notes if self._request_count else [NO_REQUESTS]
-            return "\n".join([f"There is no request at which any of these can happen: {kinds}.", *hints])
+            return "\n".join([f"None of these faults applies to any request: {kinds}.", *hints])
         if self.has_tried_nothing and DIFFERING in self.tally.not_reached:
             notes = [CACHED_RESULTS, *notes]
         blocks = ["\n".join(self._lines(equal, replay)) for equal in self._groups()]

@@ -124,7 +124,7 @@ class Injector:
             yield
         except Exception as error:
             if self.run.own_error is None:
-                error.add_note(f"This is a bug of pyredis-cluster, at the point {self.run.point}.")
+                error.add_note(f"This is a bug in pyredis-cluster, at the injection point {self.run.point}.")
                 self.run.own_error = error
             raise
 

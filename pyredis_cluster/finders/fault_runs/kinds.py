@@ -90,7 +90,7 @@ _NEEDS: Final = (
         "--standalone --replicas 1 --endpoint",
         "the marker redis_sentinel(sentinels=0, endpoint=True)",
     ),
-    Need(("expiry",), "a request for a key with a time to live"),
+    Need(("expiry",), "a request for a key with a TTL"),
     Need(("race",), "two connections that use one key"),
     Need(("reordered",), "a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
     Need(("concurrent_call",), "a pytest test with a call that reads a key and then sends another request"),
@@ -111,7 +111,9 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
         if kind in CALL_KINDS:
             raise ValueError(f"only the bug search has the kind {kind}")
         if kind not in (*ALL_KINDS, "all"):
-            raise ValueError(f"there is no kind of fault {kind!r}, but {', '.join(ALL_KINDS)}, or all")
+            raise ValueError(
+                f"there is no kind of fault {kind!r}; choose from {', '.join(ALL_KINDS)}, or all"
+            )
     return ALL_KINDS if "all" in kinds else kinds or KINDS
 
 
@@ -130,6 +132,6 @@ def need_lines(needs: Iterable[Need], *, for_run: bool) -> list[str]:
     lines = []
     for need in needs:
         option = need.for_run if for_run else need.for_python
-        line = f"Could not apply without {need.what}: {', '.join(need.kinds)}."
+        line = f"Not tried: {', '.join(need.kinds)}. Requires {need.what}."
         lines.append(f"{line} Use {option}." if option else line)
     return lines

@@ -40,9 +40,9 @@ class Verdict(Enum):
     """The kinds of failures, worst first. The value is the heading in a report."""
 
     WRONG_RESULT = "wrong result"
-    NO_END = "no end"
+    NO_END = "timeout"
     EXIT_CODE = "the command failed"
-    CLIENT_ERROR = "an error of the client reached the application"
+    CLIENT_ERROR = "a client error reached the application"
 
 
 class TookTooLong(SystemExit):

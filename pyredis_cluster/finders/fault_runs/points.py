@@ -116,7 +116,7 @@ def parse_point(text: str) -> Point:
         or (bool(found[4]) != (fault is Fault.STALE_READ) and fault is not Fault.CONCURRENT_CALL)
         or (found[6] and fault not in AT_ANY_TIME)
     ):
-        raise ValueError(f"{text!r} is not a point from a report, such as lost_reply:incr:2")
+        raise ValueError(f"{text!r} is not an injection point from a report, such as lost_reply:incr:2")
     since = Moment(found[4], int(found[5])) if found[4] else None
     return Point(fault, Moment(found[2], int(found[3])), since, When[(found[6] or "before").upper()])
 

@@ -65,7 +65,7 @@ class DirectNetwork(Network):
 
     def _refuse_inside(self) -> None:
         if asyncio._get_running_loop() is self.open_loop:
-            raise RuntimeError("a client is used in the middle of a server's work, and would wait for ever")
+            raise RuntimeError("a client is used in the middle of a server's work, and would wait forever")
 
     def _pair(self, address: Address) -> ClientEnd | Literal[False]:
         listener, factory = self._listeners[address]

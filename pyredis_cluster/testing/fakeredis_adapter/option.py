@@ -19,7 +19,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.getgroup("redis", "Redis servers of pyredis-cluster").addoption(
         "--redis-replace-fakeredis",
         action="store_true",
-        help="run tests that use fakeredis on real clients and these servers, where the bug finders see them",
+        help="replace fakeredis with real clients that connect to pyredis-cluster, so that the bug search"
+        " and the checks can see the requests",
     )
 
 

@@ -28,7 +28,7 @@ class CheckHooks:
     def __init__(self, config: pytest.Config) -> None:
         name, *more = config.option.redis_check_for or [None]
         if more:
-            raise pytest.UsageError("--redis-check-for takes one service: run the suite once for each")
+            raise pytest.UsageError("--redis-check-for accepts one service: run the suite once for each")
         if name and name.lower().endswith(".toml"):
             name = option_path(config, name)
         try:

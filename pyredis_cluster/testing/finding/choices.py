@@ -70,7 +70,9 @@ def _class_of(name: str) -> type[BaseException]:
     except (ValueError, ImportError, AttributeError):
         found = None
     if not (isinstance(found, type) and issubclass(found, BaseException)):
-        raise pytest.UsageError(f"--redis-fault-allow-errors: {name!r} is no class such as redis.RedisError")
+        raise pytest.UsageError(
+            f"--redis-fault-allow-errors: {name!r} is not an exception class, such as redis.RedisError"
+        )
     return found
 
 

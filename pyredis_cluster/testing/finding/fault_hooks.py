@@ -124,12 +124,12 @@ class FaultHooks:
         options = dict(marker.kwargs) if marker is not None else {}
         for name in options:
             if name not in _MARKER_OPTIONS:
-                raise ValueError(f"there is no option {name!r}, but {', '.join(_MARKER_OPTIONS)}")
+                raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
         allowed = options.pop("allow_errors", self._options.allowed_errors)
         classes = allowed if isinstance(allowed, tuple) else (allowed,)
         if not isinstance(allowed, bool) and not all(isinstance(each, type) for each in classes):
             raise ValueError(
-                f"allow_errors {allowed!r}: it is True, a class of exceptions, or a tuple of them"
+                f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them"
             )
         if options.get("budget") != 0:  # A test that has opted out stays out.
             options |= self._options.overrides

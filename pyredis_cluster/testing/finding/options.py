@@ -26,8 +26,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-cluster-check",
         action="store_true",
-        help="report the requests that would fail or behave differently on a cluster;"
-        " errors make the exit code 1",
+        help="report the requests that would fail or behave differently on a cluster; exit with 1 on errors",
     )
     group.addoption(
         "--redis-cluster-check-json",
@@ -38,15 +37,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-check-for",
         action="append",
         metavar="NAME|FILE",
-        help="report the requests that a hosted service would refuse: elasticache, elasticache-serverless,"
+        help="report the requests that a managed service would reject: elasticache, elasticache-serverless,"
         " azure-cache, azure-managed, azure-managed-oss, memorystore, NAME@VERSION, or a .toml file;"
-        " errors make the exit code 1",
+        " exit with 1 on errors",
     )
     group.addoption(
         "--redis-find-bugs",
         action="store_true",
-        help="after the suite, repeat its tests with faults, and report the bugs found; errors make the"
-        " exit code 1",
+        help="after the suite, repeat its tests with faults, and report the bugs found; exit with 1 on"
+        " errors",
     )
     group.addoption(
         "--redis-find-bugs-json", metavar="PATH", help="search for bugs, and write the report as JSON"
@@ -55,13 +54,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fail-on",
         choices=("error", "warning"),
         metavar="error|warning",
-        help="the lowest level of a finding that fails the bug search (default: error, or warning if you name"
-        " kinds of faults)",
+        help="minimum severity that fails the bug search (default: error, or warning with"
+        " --redis-fault-kinds)",
     )
     group.addoption(
         "--redis-baseline",
         metavar="PATH",
-        help="a file of known findings of the check and the search, which do not fail the run",
+        help="file of known findings, which do not fail the run",
     )
     group.addoption(
         "--redis-baseline-update", action="store_true", help="add the findings of this run to the baseline"
@@ -69,21 +68,22 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-faults",
         action="store_true",
-        help="repeat each test with a fault at each of its requests; it must pass every time",
+        help="repeat each test, injecting one fault per run; every run must pass",
     )
     group.addoption(
         "--redis-fault-kinds",
         metavar="KIND,...",
-        help="the kinds of faults, unless a marker names them. By default lost_request, lost_reply,"
-        " lost_write, kill, failover, reshard and stale_read. There are also restart, outage, dead, frozen,"
-        " black_hole, late_reply, readonly, expiry, race and reordered; `all` tries every kind."
-        " The search has its own default, and also concurrent_call and app_crash",
+        help="faults to inject, unless the test's marker lists its own. --redis-faults defaults to"
+        " lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. You can also"
+        " choose restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race,"
+        " reordered or `all`. --redis-find-bugs adds concurrent_call and app_crash, and defaults to"
+        " everything except lost_write and stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
         type=int,
         metavar="RUNS",
-        help="maximum number of injection points per test (in a search: in total)",
+        help="maximum number of injection points per test, or in total for --redis-find-bugs",
     )
     group.addoption(
         "--redis-fault-seed", type=int, metavar="SEED", help="random seed for sampling the injection points"
@@ -92,7 +92,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="how long an outage lasts, in real time; no reply is later than this (default: 10)",
+        help="duration of an outage, and maximum delay of a late reply (default: 10)",
     )
     group.addoption(
         "--redis-fault-timeout", type=float, metavar="SECONDS", help="time limit for each run with a fault"
@@ -100,21 +100,23 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-allow-errors",
         metavar="CLASS,...",
-        help="the exceptions that may end a run with a fault, such as redis.ConnectionError; `client` stands"
-        " for all errors of the client",
+        help="exceptions that do not count as failures after a fault, such as redis.ConnectionError;"
+        " `client` allows all client library errors",
     )
-    group.addoption("--redis-fault-at", metavar="POINT", help="replay the one run that a report names")
+    group.addoption("--redis-fault-at", metavar="POINT", help="replay a single injection point from a report")
     parser.addini(
-        "redis_cluster_allow", "cases that the cluster check accepts: RULE [COMMAND [KEY]]", type="linelist"
+        "redis_cluster_allow",
+        "findings for the cluster check to ignore, one per line: RULE [COMMAND [KEY]]",
+        type="linelist",
     )
-    parser.addini("redis_baseline", "the default for --redis-baseline, from the root of the project")
+    parser.addini("redis_baseline", "the default for --redis-baseline, relative to the project root")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the markers, and start the tools that the options ask for. Raises UsageError."""
     config.addinivalue_line(
         "markers",
-        "redis_cluster_allow(*cases): the cluster check accepts these cases in this test, or else all",
+        "redis_cluster_allow(*cases): ignore these cluster check findings in this test (default: all)",
     )
     config.addinivalue_line(
         "markers",
@@ -129,7 +131,7 @@ def pytest_configure(config: pytest.Config) -> None:
     searches = is_search(config)
     if (option.redis_baseline or option.redis_baseline_update) and not (checks or searches):
         raise pytest.UsageError(
-            "a baseline needs --redis-find-bugs or --redis-cluster-check, or --redis-check-for"
+            "a baseline needs --redis-find-bugs, --redis-cluster-check or --redis-check-for"
         )
     if option.redis_fail_on and not searches:
         raise pytest.UsageError("--redis-fail-on needs --redis-find-bugs")

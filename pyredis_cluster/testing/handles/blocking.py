@@ -253,9 +253,8 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
     def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles and slots, without data and faults.
 
-        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
-        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
-        fails.
+        This takes milliseconds and keeps client connections open. All nodes restart instead if roles or slots
+        have changed, time was moved, or CLIENT PAUSE is active. Raises StartError or TimeoutError on failure.
         """
         self._thread.run(self._cluster.reset())
 
@@ -332,9 +331,8 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
     def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles and slots, without data and faults.
 
-        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
-        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
-        fails.
+        This takes milliseconds and keeps client connections open. All nodes restart instead if roles or slots
+        have changed, time was moved, or CLIENT PAUSE is active. Raises StartError or TimeoutError on failure.
         """
         self._thread.run(self._group.reset())
 

@@ -108,7 +108,7 @@ class RemoteNode:
         return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
 
     def snapshot(self) -> Data:
-        """Copy all keys with their remaining time to live. Pass the result to `restore`. O(data).
+        """Copy all keys with their remaining TTL. Pass the result to `restore`. O(data).
 
         Raises RuntimeError if the server is down.
         """
@@ -117,7 +117,7 @@ class RemoteNode:
     def restore(self, snapshot: Data) -> None:
         """Replace all data with that of a snapshot, which may come from another server. O(data).
 
-        Keys get the remaining time to live that they had when the snapshot was taken. Replicas get the data,
+        Keys get the remaining TTL that they had when the snapshot was taken. Replicas get the data,
         too. Raises RuntimeError if the server is a replica, is down, or has fewer databases than the snapshot
         needs.
         """
@@ -290,7 +290,7 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
         return self._cluster.url
 
     def snapshot(self) -> ClusterSnapshot:
-        """Copy all keys with their remaining time to live, and the roles and slots of the nodes. O(data).
+        """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).
 
         Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
         """

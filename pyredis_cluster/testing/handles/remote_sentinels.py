@@ -63,7 +63,7 @@ class RemoteSentinelGroup(RemoteHosted[_NodeT]):
         return self._group.sentinel_addresses
 
     def snapshot(self) -> Data:
-        """Copy the keys of the primary with their remaining time to live. O(data).
+        """Copy the keys of the primary with their remaining TTL. O(data).
 
         Pass the result to `restore`. The snapshot does not contain the roles of the servers. Raises
         LookupError if no primary runs.

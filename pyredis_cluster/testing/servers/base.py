@@ -95,7 +95,7 @@ class Hosted(ABC, Generic[_NodeT]):
         if profile is not None and endpoint is not False:
             raise ValueError("`hosted` has an endpoint already, which behaves as that of the service")
         if ports is not None and len(ports) != count:
-            raise ValueError(f"{count} ports are needed, one a server, not {len(ports)}")
+            raise ValueError(f"{count} ports are needed, one per server, not {len(ports)}")
         self._count = count
         self._ports = ports
         self._with_bus = with_bus
@@ -138,9 +138,8 @@ class Hosted(ABC, Generic[_NodeT]):
     async def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles and slots, without data and faults.
 
-        This takes milliseconds and keeps the connections of clients if roles and slots have not changed and
-        time was not moved. Otherwise all nodes are started again. Raises StartError and TimeoutError if that
-        fails.
+        This takes milliseconds and keeps client connections open. All nodes restart instead if roles or slots
+        have changed, time was moved, or CLIENT PAUSE is active. Raises StartError or TimeoutError on failure.
         """
         await self.deployment.reset()
 

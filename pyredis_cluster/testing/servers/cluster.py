@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _NOT_TO_SET = {
     "dir": "its files are in memory",
-    "port": "there is `ports` for them",
+    "port": "use the `ports` argument",
     "cluster-enabled": "it is one",
 }
 _REFRESH_INTERVAL = "topology_refresh_min_interval"
@@ -101,7 +101,9 @@ class Cluster(Hosted[ClusterNode]):
         profile = profile_of(hosted)
         primaries, replicas_per_primary = cluster_counts(primaries, replicas_per_primary, profile)
         if primaries < 1 or replicas_per_primary < 0:
-            raise ValueError("a cluster has a primary at least, and no less than 0 replicas for each")
+            raise ValueError(
+                "a cluster needs at least one primary, and the number of replicas cannot be negative"
+            )
         directives = with_version(config, redis_version, valkey_version, modules)
         for name, reason in _NOT_TO_SET.items():
             if name in directives:
@@ -132,7 +134,7 @@ class Cluster(Hosted[ClusterNode]):
         return cast("Clustered[ClusterNode]", self.deployment)
 
     def snapshot(self) -> ClusterSnapshot:
-        """Copy all keys with their remaining time to live, and the roles and slots of the nodes. O(data).
+        """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).
 
         Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
         """

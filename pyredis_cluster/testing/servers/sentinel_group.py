@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 _PACE_MS = 200
 _ID_COUNT = 16**40
-_NOT_TO_SET = {"dir": "their files are in memory", "port": "there is `ports` for them"}
+_NOT_TO_SET = {"dir": "their files are in memory", "port": "use the `ports` argument"}
 _OF_MASTER = {
     "down-after-milliseconds",
     "failover-timeout",
@@ -219,7 +219,7 @@ class SentinelGroup(Hosted[Node]):
         ]
 
     def snapshot(self) -> Data:
-        """Copy the keys of the primary with their remaining time to live. O(data).
+        """Copy the keys of the primary with their remaining TTL. O(data).
 
         Pass the result to `restore`. The snapshot does not contain the roles of the servers. Raises
         LookupError if no primary runs.

@@ -91,7 +91,7 @@ class Server(Hosted[ServerNode]):
         if self._is_cluster:
             self._directives = {"databases": 1, **self._directives, "cluster-enabled": True}
         if "port" in self._directives:
-            raise ValueError("there is `port` for the port of a server")
+            raise ValueError("use the `port` argument to set the port")
         directory = self._directives.get("dir")
         if directory is not None and not os.path.isdir(str(directory)):
             raise ValueError(f"dir {str(directory)!r}: no such directory")

@@ -202,12 +202,12 @@ class ProgramLoop(VirtualLoop):
         return super().call_soon_threadsafe(callback, *args, context=context)
 
     run_in_executor = _refused(_NO_THREADS)
-    getnameinfo = _refused("no address has a name")
+    getnameinfo = _refused("reverse DNS lookups are not supported")
     create_server = create_unix_server = _refused("only servers of pyredis_cluster can listen")
     create_unix_connection = create_datagram_endpoint = connect_accepted_socket = _refused(
         "connections are made with create_connection or open_connection only"
     )
-    start_tls = _refused("connections use TLS from their beginning on, or never")
+    start_tls = _refused("an open connection cannot be upgraded to TLS")
     add_reader = remove_reader = add_writer = remove_writer = _refused(_NO_SOCKETS)
     sock_recv = sock_recv_into = sock_recvfrom = sock_recvfrom_into = _refused(_NO_SOCKETS)
     sock_sendall = sock_sendto = sock_connect = sock_accept = _refused(_NO_SOCKETS)

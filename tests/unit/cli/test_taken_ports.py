@@ -56,7 +56,7 @@ def test_ports_that_the_system_keeps(monkeypatch: pytest.MonkeyPatch) -> None:
     assert taken("127.0.0.1", [80, 7000]) == [80, 7000]
     monkeypatch.setattr(sys, "platform", "linux")
     assert describe_taken([80]) == (
-        "Port 80 cannot be used: access denied.\nPorts below 1024 are for the administrator."
+        "Port 80 cannot be used: access denied.\nPorts below 1024 need administrator rights."
     )
     monkeypatch.setattr(sys, "platform", "win32")
     assert describe_taken([7000]) == f"Port 7000 cannot be used: access denied.\n{taken_ports.RESERVED}"

@@ -386,7 +386,11 @@ def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeyp
     monkeypatch.setattr(Strike, "_late_reply", late_reply)
     report = search(PAY, "--redis-fault-kinds=lost_reply,late_reply", *options)
     assert (report["result"].ret, report["tried"], report["outcomes"]) == (1, 1, ["wrong_result"])
-    lines = ["An error in pyredis-cluster *", "KeyError: 'bug'", "* at the point late_reply:incrby:1."]
+    lines = [
+        "An error in pyredis-cluster *",
+        "KeyError: 'bug'",
+        "* at the injection point late_reply:incrby:1.",
+    ]
     report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error."])
     assert ("update the baseline again" in str(report["result"].stdout)) == bool(options)
 

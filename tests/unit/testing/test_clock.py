@@ -111,7 +111,7 @@ class TestServer:
                 server.server.call_later(5000, again)
 
             again()
-            with pytest.raises(RuntimeError, match=r"time was moved no further.*each for some seconds"):
+            with pytest.raises(RuntimeError, match=r"time was moved no further.*keeps repeating"):
                 await server.clock.advance(days=365)
 
     def test_blocking(self) -> None:

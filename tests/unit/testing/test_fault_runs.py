@@ -114,7 +114,7 @@ def test_a_sample_repeats_with_its_seed_and_has_the_rare_requests():
     "text", ["kill", "kill:get:0", "crash:get:1", "stale_read:get:1", "kill:get:1:set:1"]
 )
 def test_a_wrong_point(text):
-    with pytest.raises(ValueError, match="is not a point"):
+    with pytest.raises(ValueError, match="is not an injection point"):
         parse_point(text)
 
 
@@ -253,7 +253,7 @@ def test_the_report_tells_wrong_results_from_errors_and_shows_equal_failures_onc
     assert lines[0].startswith("fails when the reply to request 1, `INCRBY a 1` (")
     assert lines[0].endswith("is lost: the client sent it again")
     assert lines[1].startswith("  wrong result at ")
-    assert any(line.startswith("  an error of the client reached the application") for line in lines)
+    assert any(line.startswith("  a client error reached the application") for line in lines)
     assert lines[-3].endswith("is lost [lost_reply:get:1]")
     assert lines[-1] == "4 of 4 points tried in 2 requests; 3 failed"
     for allowed in (True, redis.ConnectionError):
@@ -346,7 +346,7 @@ def test_a_test_that_cannot_be_repeated_is_told_so(redis_server):
 
 
 def test_it_is_a_failure_if_no_fault_applies(redis_server):
-    assert "no request at which" in report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
+    assert "None of these" in report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
 
 
 @pytest.mark.slow
@@ -357,7 +357,7 @@ def test_a_run_without_end_is_ended(redis_server):
         redis_server.client().blpop("jobs", 4)
 
     report = report_of(redis_server, test, "lost_request", timeout_s=0.5)
-    assert "no end at" in report
+    assert "timeout at" in report
     assert "has not ended within 0.5 s" in report
 
 
@@ -431,7 +431,7 @@ def test_the_marker(pytester, workers):
             "  replay: pytest test_shop.py::test_pay --redis-fault-at=lost_reply:incrby:1",
             "fails when the reply to request 1, `INCRBY paid 1` (test_shop.py:26), is lost: *sent it again",
             "  wrong result at test_shop.py:46:",
-            "redis_faults: there is no kind of fault 'crash', but lost_request, *",
+            "redis_faults: there is no kind of fault 'crash'; choose from lost_request, *",
             "*::test_object: 1 of 2 points tried in 1 request (a sample of 1 with seed 0); 0 failed",
             "7 of 8 points tried in 5 tests.",
         ]
@@ -450,8 +450,8 @@ def test_the_options(pytester):
     result = run("--redis-fault-at=lost_reply:incrby:1")
     result.stdout.fnmatch_lines(["E * assert 2 == 1", "*test_unmarked: fails when the reply to request 1, *"])
     run("--redis-faults", "--redis-fault-allow-errors=AssertionError").assert_outcomes(passed=1)
-    run("--redis-faults", "--redis-fault-allow-errors=redis.get").stderr.fnmatch_lines(["*is no class*"])
-    run("--redis-fault-at=nowhere").stderr.fnmatch_lines(["*'nowhere' is not a point*"])
+    run("--redis-faults", "--redis-fault-allow-errors=redis.get").stderr.fnmatch_lines(["*not an exception*"])
+    run("--redis-fault-at=nowhere").stderr.fnmatch_lines(["*'nowhere' is not an injection point*"])
 
 
 OWN_SERVERS = """

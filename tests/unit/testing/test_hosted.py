@@ -75,7 +75,7 @@ class TestServer:
         [
             ({"no-such": 1}, "there is no directive 'no-such'"),
             ({"maxmemory": "much"}, "maxmemory 'much': "),
-            ({"port": 7000}, "there is `port`"),
+            ({"port": 7000}, "use the `port`"),
             ({"dir": "/no/such"}, "dir '/no/such': no such directory"),
         ],
     )
@@ -238,8 +238,8 @@ class TestCluster:
         [
             ({"config": {"dir": "/tmp"}}, "in memory"),
             ({"config": {"port": 7000}}, "`ports`"),
-            ({"primaries": 0}, "a primary at least"),
-            ({"replicas_per_primary": -1}, "no less than 0"),
+            ({"primaries": 0}, "at least one primary"),
+            ({"replicas_per_primary": -1}, "cannot be negative"),
             ({"ports": [7000]}, "6 ports are needed"),
         ],
     )

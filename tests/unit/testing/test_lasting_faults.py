@@ -55,7 +55,7 @@ def test_no_names_mean_the_first_seven_kinds():
 @pytest.mark.parametrize("text", ["restart:get:1:after", "outage:blpop:2:waiting", "race:set:1"])
 def test_a_point_is_parsed_as_it_is_printed(text):
     assert str(parse_point(text)) == text
-    with pytest.raises(ValueError, match="is not a point"):
+    with pytest.raises(ValueError, match="is not an injection point"):
         parse_point("kill:get:1:after")
 
 
@@ -144,7 +144,7 @@ def test_the_time_limit_frees_a_thread_that_hangs_in_the_fault(redis_server):
         with ThreadPoolExecutor() as pool:
             pool.submit(redis_server.client(socket_timeout=None, **NO_RETRY).get, "a").result()
 
-    with pytest.raises(AssertionError, match=r"no end at(?s:.*)1 failed"):
+    with pytest.raises(AssertionError, match=r"timeout at(?s:.*)1 failed"):
         try_faults(test, "black_hole", timeout_s=1)
 
 
@@ -154,7 +154,7 @@ def test_a_run_that_swallows_the_time_limit_has_failed(redis_server):
         with contextlib.suppress(BaseException):
             redis_server.client(socket_timeout=None, **NO_RETRY).get("a")
 
-    with pytest.raises(AssertionError, match=r"no end:\n +the run has not ended within 1 s"):
+    with pytest.raises(AssertionError, match=r"timeout:\n +the run has not ended within 1 s"):
         try_faults(test, "black_hole", timeout_s=1)
 
 
@@ -341,7 +341,7 @@ def test_a_new_kind_is_given_up_after_three_runs_without_end(redis_server):
 
     asyncio.run(runs.work(hang))
     assert runs.summary() == (
-        "8 of 14 points tried in 5 requests; 8 failed; 6 of restart left out after 3 runs without end"
+        "8 of 14 points tried in 5 requests; 8 failed; 6 of restart left out after 3 timeouts"
     )
 
 
@@ -354,8 +354,8 @@ def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypa
     monkeypatch.setattr(campaign, "CAN_DROP", False)
     *needs, weaker, last = summary()
     assert needs == [
-        "Could not apply without a replica that takes over: kill, dead. Use redis_cluster or redis_sentinel.",
-        "Could not apply without two connections that use one key: race.",
+        "Not tried: kill, dead. Requires a replica that takes over. Use redis_cluster or redis_sentinel.",
+        "Not tried: race. Requires two connections that use one key.",
     ]
     assert weaker.startswith("A black hole drops packets only on Linux")
     assert last == "1 of 1 point tried in 1 request; 0 failed"
@@ -379,7 +379,7 @@ def test_the_options_of_pytest(pytester):
             "fails when an outage begins just before request 1, `GET a` (test_shop.py:5)",
             "  replay: pytest test_shop.py::test_read --redis-fault-outage=0.5 --redis-fault-at=outage:get:1",
             "*= Redis faults =*",
-            "Could not apply without a replica that takes over: dead. Use redis_cluster or redis_sentinel.",
+            "Not tried: dead. Requires a replica that takes over. Use redis_cluster or redis_sentinel.",
             "1 of 1 point tried in 1 test.",
         ]
     )

@@ -21,7 +21,7 @@ from pyredis_cluster.deployment.faults import NodeFaults
         (lambda faults: faults.error("BUSY", times=0), "times 0"),
         (lambda faults: faults.cut(probability=1.5), "probability 1.5"),
         (lambda faults: faults.moved("elsewhere"), "'elsewhere' is no address"),
-        (lambda faults: faults.wire(wires=["clients"], latency_ms=1), "no wire 'clients', but bus, client"),
+        (lambda faults: faults.wire(wires=["clients"], latency_ms=1), "no wire 'clients'; choose from bus"),
         (lambda faults: faults.wire(peer="127.0.0.1", latency_ms=1), "'127.0.0.1' is no address"),
         (lambda faults: faults.wire(drop_probability=2), "probability 2"),
         (lambda faults: faults.wire(latency_ms=-1), "latency_ms -1: it cannot be negative"),
@@ -41,7 +41,7 @@ async def test_impossible_ones(begin: Callable[[NodeFaults], int], reason: str) 
 async def test_misspelt_arguments_are_told_with_those_that_there_are() -> None:
     async with Server() as server:
         with pytest.raises(
-            TypeError, match="no command, but commands, key, slots, after, times, probability"
+            TypeError, match="no option command; choose from commands, key, slots, after, times, probability"
         ):
             server.faults.error("BUSY", command="get")  # type: ignore[call-arg]
         with pytest.raises(TypeError, match="latency"):
