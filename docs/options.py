@@ -31,7 +31,7 @@ VARIABLES = {
     ),
     "PYREDIS_CLUSTER_HOME": (
         "`up --detach`, `down`, `status`",
-        "Holds the files of [detached clusters](../tasks/running-a-cluster.md#in-the-background).",
+        "Holds the files of [detached clusters](up.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SHARED_PORTS": (
         "pytest",
@@ -127,4 +127,4 @@ def _variables() -> Iterator[str]:
     yield "## Environment variables"
     yield table(("variable", "read by", "meaning"), ((f"`{name}`", *row) for name, row in VARIABLES.items()))
     names = ", ".join(f"`REDIS_{field.upper()}`" for field in FIELDS)
-    yield f"`pyredis-cluster run` [sets these](../tasks/any-test-suite.md#variables): {names}."
+    yield f"`pyredis-cluster run` [sets these](up.md#variables): {names}."

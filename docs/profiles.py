@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.events.request_texts import command_text
 from pyredis_cluster.deployment.profiles.loading import built_in, load_profile
 from pyredis_cluster.deployment.profiles.profile import FAILOVERS, SHAPES, Rule
 
-PAGE = "tasks/hosted-redis.md"
+PAGE = "reference/profiles.md"
 
 
 def profiles_page() -> str:

@@ -298,7 +298,7 @@ def test_clusters(name, count):
 @pytest.mark.parametrize(
     ("kind", "options", "reason"),
     [
-        (Server, {"hosted": "aws"}, "there is no profile 'aws', but azure-cache, "),
+        (Server, {"hosted": "aws"}, "there is no profile 'aws'; choose from azure-cache, "),
         (Server, {"hosted": "azure-cache@5"}, "there is no version '5'; choose from 6.0, 6.2"),
         (Server, {"hosted": "absent.toml"}, "absent.toml: No such file"),
         (Server, {"hosted": "memorystore", "endpoint": True}, "has an endpoint already"),
@@ -323,10 +323,10 @@ def test_our_files_pass_the_checks_for_those_of_users(name):
     assert all(rule.source.startswith("https://") for rule in rules)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_the_file_of_the_manual(tmp_path, encoding):
+@pytest.mark.parametrize(("encoding", "key"), [("utf-8", "fix"), ("utf-8-sig", "fix"), ("utf-16", "mend")])
+def test_the_file_of_the_manual(tmp_path, encoding, key):
     page = (Path(__file__).parents[2] / "docs/tasks/hosted-redis.md").read_text("utf-8")
-    text = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)[0]
+    text = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)[0].replace("fix =", f"{key} =")
     path = tmp_path / "ours.toml"
     path.write_text(f'{text}[[rule]]\naccept = ["CONFIG GET"]\n{SOURCE}', encoding, newline="\r\n")
     with Server(hosted=path) as server:
@@ -341,16 +341,17 @@ def test_the_file_of_the_manual(tmp_path, encoding):
         ('refuse = [\n"KEYS",\n"CLIENT KIL"]', 9, "there is no command 'CLIENT KIL'"),
         ('refuses = ["KEYS"]', 7, "'refuses' is unknown here; did you mean refuse"),
         ('refuse = "KEYS"', 7, "`refuse` must be a list"),
-        ("one_slot = true\nmost_arguments = 5", 8, "a rule has exactly one of"),
-        ("", 6, "a rule has exactly one of"),
+        ("one_slot = true\nmost_arguments = 5", 8, "a rule needs exactly one of"),
+        ("", 6, "a rule needs exactly one of"),
         ("most_arguments = -1", 7, "must be positive"),
         ('failover = "shut"', 7, "did you mean close or keep or close_on_write"),
         ('shapes = ["clustered"]', 7, "did you mean cluster"),
         ("fixed = { timeot = 1 }", 7, "there is no directive 'timeot'"),
         ('fixed = { timeout = "soon" }', 7, "timeout 'soon': argument"),
-        ("defaults = { port = 1 }", 7, "port is not for a profile to set"),
+        ("defaults = { port = 1 }", 7, "port cannot be set in a profile"),
         ('refuse = ["KEYS"]\nbut = ["DEL"]', 8, "`but` has no effect beside `refuse`"),
-        ('refuse = ["KEYS"]\nerror = "no"', 8, "an error begins with its code"),
+        ('refuse = ["KEYS"]\nerror = "no"', 8, "an error must begin with its code"),
+        ('refuse = ["KEYS"]\nmend = "a"\nfix = "b"', 8, "keep only one"),
         ('one_slot = true\nerror = "ERR {keys}"', 8, "did you mean key"),
         ("one_slot = yes", 7, "Invalid value"),
         ('one_slot = true\nsource = "a"\n[[rule]]', 6, "a rule needs its `source`, and the `date`"),
