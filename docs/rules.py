@@ -92,14 +92,16 @@ def rules_page() -> str:
 
 def _blocks(entry: Entry) -> Iterator[str]:
     example = entry.example
-    program = "pyredis-cluster run --find-bugs" if example.is_for_run else "pytest"
+    program = "pyredis-cluster run --standalone --find-bugs" if example.is_for_run else "pytest"
     command = f"{program}{' --redis-find-bugs' if example.test else ''} {example.options}"
     servers = "" if example.fixture == "redis_server" else f" on `{example.fixture}`"
     yield f"### `{entry.name}`"
     yield entry.description
+    if entry.fix:
+        yield entry.fix
     yield f"**Reported** by `{command}`{servers}:"
     yield _code(example.bad, example.test_function) if example.test else _code(example.bad)
-    yield "**Dismissed:**" if entry.level == "dismissed" else f"**Fix:** {entry.fix}".strip()
+    yield "**Dismissed:**" if entry.level == "dismissed" else "**One way to fix it:**"
     yield _code(example.good)
 
 

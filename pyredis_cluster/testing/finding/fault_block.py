@@ -96,14 +96,14 @@ def try_faults(
     outage_s: float = OUTAGE_S,
     at: str | None = None,
 ) -> str:
-    """Call `test` once undisturbed, and then once for each of its requests and each kind of fault.
+    """Call `test` once normally, and then once for each of its requests and each kind of fault.
 
     `test` starts its own servers, or resets them. The other arguments are those of the marker `redis_faults`,
     except `at`, which replays one run from a report. Returns a line that says how many points were tried.
     If kinds beyond the default ones were asked for, lines before that one name those that could not apply.
 
     Raises AssertionError with the report if a run fails or no fault is tried, and ValueError for a wrong
-    argument. Exceptions of the undisturbed run and of a replay are propagated.
+    argument. Exceptions of the normal run and of a replay are propagated.
     """
     if inspect.iscoroutinefunction(test):
         raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
