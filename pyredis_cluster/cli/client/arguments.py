@@ -183,7 +183,7 @@ class _Task:
     "--eval",
     "script",
     metavar="FILE",
-    help="Run a Lua script. Separate its keys from its arguments with a comma.",
+    help="Run a Lua script. Separate its keys from its arguments with a comma, as in `key1 key2 , arg1`.",
 )
 @click.option("--scan", "scans", is_flag=True, help="List the keys of the server.")
 @click.option("--pattern", metavar="PATTERN", help="With --scan, list only matching keys.")

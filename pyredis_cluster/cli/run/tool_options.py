@@ -42,7 +42,7 @@ _OPTIONS: Final = (
         "--cluster-allow",
         multiple=True,
         metavar="'RULE [COMMAND [KEY]]'",
-        help="Ignore matching findings in the cluster check. Can be repeated.",
+        help="Ignore matching findings of --cluster-check or --check-for. Can be repeated.",
     ),
     click.option(
         "--find-bugs",
@@ -77,8 +77,8 @@ _OPTIONS: Final = (
         metavar="KIND,...",
         help="Faults to inject. --faults defaults to lost_request, lost_reply, lost_write, kill, failover,"
         " reshard and stale_read. You can also choose restart, outage, dead, frozen, black_hole,"
-        " late_reply, readonly, expiry, race, reordered or `all`. --find-bugs adds app_crash, and"
-        " defaults to everything except lost_write and stale_read.",
+        " late_reply, readonly, expiry, race, reordered or `all`. --find-bugs also supports app_crash."
+        " By default, it tries all faults except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
@@ -93,7 +93,8 @@ _OPTIONS: Final = (
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="Duration of an outage, and maximum delay of a late reply.  [default: 10]",
+        help="Duration of an outage, in real seconds. Values below 6 also shorten the late_reply fault."
+        "  [default: 10]",
     ),
     click.option(
         "--fault-timeout",

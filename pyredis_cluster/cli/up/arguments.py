@@ -63,13 +63,14 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.Choice(["keep", "close"]),
             is_flag=False,
             flag_value="keep",
-            help="Forward --port to the current primary, as a managed service does. The nodes use the"
-            " following ports. After a failover, old connections are kept (the default) or closed.",
+            help="Forward --port to the current primary (in a cluster, to any node), as a managed service"
+            " does. The nodes then start at the next port. `close` drops old connections after a"
+            " failover.",
         ),
         click.option(
             "--hosted",
             metavar="NAME|FILE",
-            help="Emulate a managed service, including its disabled commands: elasticache,"
+            help="Emulate a managed service, including its disabled commands. Choose elasticache,"
             " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
             " NAME@VERSION, or a .toml file.",
         ),
@@ -79,7 +80,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             metavar="PORT|auto",
             default=default_port,
             show_default=True,
-            help="Port of the first node. The other nodes use the following ports. Cluster nodes also use"
+            help="Port of the first node. The other nodes use consecutive ports. Cluster nodes also use"
             " their port + 10000. `auto` finds free ports.",
         ),
         click.option(

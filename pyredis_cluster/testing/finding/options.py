@@ -37,9 +37,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-check-for",
         action="append",
         metavar="NAME|FILE",
-        help="report the requests that a managed service would reject: elasticache, elasticache-serverless,"
-        " azure-cache, azure-managed, azure-managed-oss, memorystore, NAME@VERSION, or a .toml file;"
-        " exit with 1 on errors",
+        help="report the requests that a managed service would reject. Choose elasticache,"
+        " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
+        " NAME@VERSION, or a .toml file; exit with 1 on errors",
     )
     group.addoption(
         "--redis-find-bugs",
@@ -76,8 +76,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="faults to inject, unless the test's marker lists its own. --redis-faults defaults to"
         " lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. You can also"
         " choose restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race,"
-        " reordered or `all`. --redis-find-bugs adds concurrent_call and app_crash, and defaults to"
-        " everything except lost_write and stale_read",
+        " reordered or `all`. --redis-find-bugs also supports concurrent_call and app_crash. By"
+        " default, it tries all faults except lost_write and stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
@@ -92,7 +92,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="duration of an outage, and maximum delay of a late reply (default: 10)",
+        help="duration of an outage, in real seconds; values below 6 also shorten the late_reply fault"
+        " (default: 10)",
     )
     group.addoption(
         "--redis-fault-timeout", type=float, metavar="SECONDS", help="time limit for each run with a fault"
