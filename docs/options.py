@@ -75,7 +75,7 @@ def _cluster_commands() -> Iterator[str]:
     first, *others = filter(None, map(_rows, cluster.commands.values()))
     shared = [row for row in first if all(row in rows for rows in others)]
     yield "## `pyredis-cluster cluster`"
-    yield f"{cluster.help} All its commands except `help` accept these options:"
+    yield f"{cluster.help} All subcommands except `help` accept these options:"
     yield table(("option", "meaning"), shared)
     for name, command in cluster.commands.items():
         yield from _command("###", f"pyredis-cluster cluster {name}", command, shared)

@@ -101,7 +101,7 @@ def check_command(common: Common, address: tuple[str, ...], cluster_search_multi
 @command("info")
 @_ADDRESS
 def info_command(common: Common, address: tuple[str, ...]) -> int:
-    """Show the number of keys, slots and replicas of each master."""
+    """Show the number of keys, slots and replicas for each master."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.inspecting import info
 
@@ -126,7 +126,7 @@ def fix_command(
     cluster_fix_with_unreachable_masters: bool,
     **moving: Any,
 ) -> int:
-    """Repair open slots, and slots without a master."""
+    """Repair half-migrated and unassigned slots."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.inspecting import fix
 
@@ -145,7 +145,7 @@ def fix_command(
 
 @command("reshard")
 @_ADDRESS
-@click.option("--cluster-from", metavar="ID,...", help="Masters to take slots from, or all.")
+@click.option("--cluster-from", metavar="ID,...", help="IDs of the masters to take slots from, or `all`.")
 @click.option("--cluster-to", metavar="ID", help="The master that receives the slots.")
 @click.option(
     "--cluster-slots", type=click.IntRange(0, 16384), default=0, metavar="N", help="Number of slots to move."
@@ -163,7 +163,7 @@ def reshard_command(
     cluster_yes: bool,
     **moving: Any,
 ) -> int:
-    """Move slots with their keys to a master. Asks for missing options."""
+    """Move slots and their keys to a master. Prompts for any missing options."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.reshard import ReshardRequest, reshard
 
@@ -256,7 +256,7 @@ def rebalance_command(
 @click.option(
     "--cluster-master-id",
     metavar="ID",
-    help="The master of the new replica; by default one with the fewest replicas.",
+    help="The master to replicate. Defaults to the master with the fewest replicas.",
 )
 def add_node_command(
     common: Common,
@@ -297,7 +297,7 @@ def del_node_command(common: Common, address: str, node_id: str) -> int:
 @click.argument("words", nargs=-1, required=True, metavar="COMMAND ARG ...")
 @click.option("--cluster-only-masters", is_flag=True, help="Run only on masters.")
 @click.option("--cluster-only-replicas", is_flag=True, help="Run only on replicas.")
-@click.option("-e", "errors_count", is_flag=True, help="Exit with 1 if a node replies with an error.")
+@click.option("-e", "errors_count", is_flag=True, help="Exit with code 1 if a node replies with an error.")
 def call_command(
     common: Common,
     address: str,
@@ -355,7 +355,7 @@ def import_command(
     cluster_timeout: int,
     cluster_replace: bool,
 ) -> int:
-    """Move the keys of a server into a cluster."""
+    """Move keys from a standalone server into a cluster."""
     from pyredis_cluster.admin.address import address_of, parse_address
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.importing import ImportRequest, import_keys
@@ -387,7 +387,7 @@ def import_command(
 @click.argument("address", metavar="HOST:PORT")
 @click.argument("directory", metavar="BACKUP_DIRECTORY")
 def backup_command(common: Common, address: str, directory: str) -> int:
-    """Save the data of all masters and the layout of the cluster."""
+    """Save each master's data and the cluster layout."""
     from pyredis_cluster.admin.address import address_of
     from pyredis_cluster.admin.backup import backup
 

@@ -53,7 +53,8 @@ class _KeepsWords(click.Command):
 @click.option(
     "--web",
     is_flag=True,
-    help="Serve a web page that shows and controls the cluster. Also enables the FAULT command.",
+    help="Serve a web page that shows and controls the cluster. Also enables FAULT, the command for"
+    " injecting faults.",
 )
 @click.option(
     "--detach",
@@ -69,7 +70,8 @@ class _KeepsWords(click.Command):
 @click.option(
     "--end-with-parent",
     is_flag=True,
-    help="Stop when the parent process exits or closes standard input, which must be a pipe.",
+    help="Stop when the parent process exits or closes this command's standard input. Standard input must be"
+    " a pipe.",
 )
 @click.option("--in-background", is_flag=True, hidden=True)
 @click.pass_context
@@ -86,7 +88,8 @@ def up(
 ) -> int:
     """Start a local cluster. Stop it with Ctrl-C, or with `down` if you used --detach.
 
-    You can pass any redis.conf directive as an option for all nodes, such as --cluster-node-timeout 500.
+    Any redis.conf directive also works as an option, such as --cluster-node-timeout 500. It applies to all
+    nodes.
     """
     if name and not detach:
         raise click.UsageError("--name needs --detach.")
@@ -125,8 +128,8 @@ def _parent_pid(*, detach: bool) -> int:
 def down(name: str) -> int:
     """Stop a cluster that was started with `up --detach`.
 
-    Without NAME, stops the cluster that was started from the current directory. A cluster with --dir saves
-    its data first. The exit code is 0 even if no cluster is running.
+    Without NAME, stops the cluster that was started from the current directory. If you started it with
+    --dir, its data is saved first. The exit code is 0 even if no cluster is running.
     """
     from pyredis_cluster.cli.up import detaching
 
@@ -163,8 +166,9 @@ class _WithCommand(click.Command):
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
     """Run a command, such as a test suite, with a new cluster.
 
-    The command gets the addresses in REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. It can send FAULT to
-    inject faults. When it exits, `run` stops the nodes and returns the same exit code.
+    The command can read the addresses from REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. It can inject
+    faults with FAULT, an extra Redis command. When the command exits, `run` stops the nodes and returns the
+    same exit code.
     """
     from pyredis_cluster.cli.run.suite import run_suite
     from pyredis_cluster.deployment.environment import parse_templates
@@ -213,7 +217,7 @@ def status(
     askpass: bool,
     tls: TlsOptions | None,
 ) -> int:
-    """Show the nodes of a cluster, their slots, and how far replicas are behind.
+    """Show a cluster's nodes, slots and replication lag.
 
     Pass the address or redis:// URL of any node, or the name of a detached cluster. The default is the
     cluster that `up --detach` started from this directory, or else 127.0.0.1:7000. The exit code is 1 if

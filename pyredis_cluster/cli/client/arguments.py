@@ -123,7 +123,7 @@ class _Task:
     metavar="PORT",
     help=f"The server's port; {_PORT} by default.",
 )
-@click.option("-s", "path", metavar="PATH", help="A Unix socket instead of host and port.")
+@click.option("-s", "path", metavar="PATH", help="Connect to a Unix socket instead of a host and port.")
 @click.option(
     "-u",
     "urls",
@@ -149,7 +149,7 @@ class _Task:
 @click.option("--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn about a password in -a or -u.")
 @click.option("-n", "database", type=int, default=0, metavar="NUMBER", help="The database number.")
 @click.option("-c", "follows_redirections", is_flag=True, help="Follow MOVED and ASK redirections.")
-@click.option("-2", "resp2", is_flag=True, help="Use RESP2; the default, except with --json.")
+@click.option("-2", "resp2", is_flag=True, help="Use RESP2. This is the default unless you pass --json.")
 @click.option("-3", "resp3", is_flag=True, help="Use RESP3.")
 @click.option(
     "-r", "times", type=int, default=1, metavar="N", help="Run COMMAND N times; -1 repeats forever."
@@ -163,9 +163,11 @@ class _Task:
     help="Pause after each request.",
 )
 @click.option("-x", "reads_last_word", is_flag=True, help="Read the last argument from standard input.")
-@click.option("-e", "fails_at_errors", is_flag=True, help="Exit with 1 if COMMAND gets an error reply.")
+@click.option("-e", "fails_at_errors", is_flag=True, help="Exit with code 1 if COMMAND gets an error reply.")
 @click.option("--raw", is_flag=True, help="Print raw values; the default when output is piped.")
-@click.option("--no-raw", is_flag=True, help="Print types and quotes; the default in a terminal.")
+@click.option(
+    "--no-raw", is_flag=True, help="Show reply types and quote strings (the default in a terminal)."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.option("--csv", is_flag=True, help="Print comma-separated values.")
 @click.option(
@@ -185,16 +187,18 @@ class _Task:
     metavar="FILE",
     help="Run a Lua script. Separate its keys from its arguments with a comma, as in `key1 key2 , arg1`.",
 )
-@click.option("--scan", "scans", is_flag=True, help="List the keys of the server.")
+@click.option("--scan", "scans", is_flag=True, help="List the server's keys.")
 @click.option("--pattern", metavar="PATTERN", help="With --scan, list only matching keys.")
-@click.option("--count", type=int, default=10, metavar="N", help="With --scan, the COUNT of each request.")
+@click.option(
+    "--count", type=int, default=10, metavar="N", help="With --scan, the COUNT argument to pass to SCAN."
+)
 @click.option("--pipe", "pipes", is_flag=True, help="Send raw Redis protocol from standard input.")
 @click.option(
     "--pipe-timeout",
     type=click.FloatRange(0, 1e6),
     default=30,
     metavar="SECONDS",
-    help="With --pipe, the time limit for a reply; 30 by default, and 0 for none.",
+    help="Reply timeout for --pipe (default: 30). Use 0 for no timeout.",
 )
 @click.option("--verbose", is_flag=True, help="Print more detail. Only affects `--cluster rebalance`.")
 @tls_options

@@ -22,8 +22,8 @@ _OPTIONS: Final = (
     click.option(
         "--cluster-check",
         is_flag=True,
-        help="Report the requests that would fail or behave differently on a cluster. Exits with 1 on"
-        " errors.",
+        help="Report the requests that would fail or behave differently on a cluster. The exit code is 1 if"
+        " any errors are found.",
     ),
     click.option(
         "--check-for",
@@ -36,18 +36,19 @@ _OPTIONS: Final = (
         "--cluster-check-json",
         type=click.Path(dir_okay=False, writable=True),
         metavar="FILE",
-        help="Also write the check's report to this JSON file.",
+        help="Write the report from --cluster-check or --check-for to this JSON file.",
     ),
     click.option(
         "--cluster-allow",
         multiple=True,
         metavar="'RULE [COMMAND [KEY]]'",
-        help="Ignore matching findings of --cluster-check or --check-for. Can be repeated.",
+        help="Ignore matching findings from --cluster-check or --check-for. Can be repeated.",
     ),
     click.option(
         "--find-bugs",
         is_flag=True,
-        help="Repeat the command with injected faults, and report any bugs. Exits with 1 on errors.",
+        help="Repeat the command with injected faults, and report any bugs. The exit code is 1 if any errors"
+        " are found.",
     ),
     click.option(
         "--fail-on",
@@ -58,7 +59,7 @@ _OPTIONS: Final = (
         "--baseline",
         type=click.Path(dir_okay=False, path_type=Path),
         metavar="FILE",
-        help="File of known findings, which do not fail the run.",
+        help="File that lists known findings. Only new findings fail the run.",
     ),
     click.option("--baseline-update", is_flag=True, help="Add this run's findings to the baseline."),
     click.option(
@@ -75,32 +76,36 @@ _OPTIONS: Final = (
     click.option(
         "--fault-kinds",
         metavar="KIND,...",
-        help="Faults to inject. --faults defaults to lost_request, lost_reply, lost_write, kill, failover,"
-        " reshard and stale_read. You can also choose restart, outage, dead, frozen, black_hole,"
-        " late_reply, readonly, expiry, race, reordered or `all`. --find-bugs also supports app_crash."
-        " By default, it tries all faults except lost_write and stale_read.",
+        help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
+        " failover, reshard and stale_read. You can also choose restart, outage, dead, frozen,"
+        " black_hole, late_reply, readonly, expiry, race, reordered or `all`. --find-bugs also supports"
+        " app_crash. By default, it tries all faults except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
         type=click.IntRange(1),
         metavar="RUNS",
-        help="Maximum number of runs with a fault.  [default: 100]",
+        help="Maximum number of runs with an injected fault.  [default: 100]",
     ),
     click.option(
-        "--fault-seed", type=int, metavar="SEED", help="Random seed for sampling the injection points."
+        "--fault-seed",
+        type=int,
+        metavar="SEED",
+        help="Random seed for choosing which faults to try when there are too many.",
     ),
     click.option(
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="Duration of an outage, in real seconds. Values below 6 also shorten the late_reply fault."
-        "  [default: 10]",
+        help="How long the `outage` fault keeps the servers down. The `late_reply` fault delays a reply by"
+        " the same time, up to 6 seconds.  [default: 10]",
     ),
     click.option(
         "--fault-timeout",
         type=click.FloatRange(0, 86400, min_open=True),
         metavar="SECONDS",
-        help="Time limit for each run with a fault.  [default: 30 s plus five times the normal run]",
+        help="Time limit for each run with an injected fault.  [default: 30 s plus five times the normal"
+        " run]",
     ),
     click.option(
         "--fault-jobs",
@@ -113,9 +118,14 @@ _OPTIONS: Final = (
         type=int,
         multiple=True,
         metavar="CODE",
-        help="Do not treat this exit code as a failure after a fault. Can be repeated.",
+        help="Allow the command to exit with this code when a fault is injected. Can be repeated.",
     ),
-    click.option("--fault-at", metavar="POINT", help="Replay a single injection point from a report."),
+    click.option(
+        "--fault-at",
+        metavar="POINT",
+        help="Reproduce a reported failure by injecting only its fault. Copy POINT from the report's replay"
+        " line.",
+    ),
 )
 
 

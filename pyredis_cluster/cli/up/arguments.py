@@ -44,7 +44,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.IntRange(1, 1000),
             default=3,
             show_default=True,
-            help="The number of primaries, which share the slots.",
+            help="The number of primary nodes.",
         ),
         click.option(
             "--replicas",
@@ -56,16 +56,17 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         click.option(
             "--sentinels",
             type=click.IntRange(1, 100),
-            help="Start a primary, its replicas and this number of sentinels instead of a cluster.",
+            help="Use Sentinel instead of a cluster: start this many sentinels, plus a primary and its"
+            " replicas.",
         ),
         click.option(
             "--endpoint",
             type=click.Choice(["keep", "close"]),
             is_flag=False,
             flag_value="keep",
-            help="Forward --port to the current primary (in a cluster, to any node), as a managed service"
-            " does. The nodes then start at the next port. `close` drops old connections after a"
-            " failover.",
+            help="Provide one stable address on --port, as a managed service does. It forwards connections"
+            " to the current primary, or to any node of a cluster. The first node moves to --port + 1."
+            " Pass `close` to drop existing connections after a failover.",
         ),
         click.option(
             "--hosted",
@@ -80,8 +81,8 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             metavar="PORT|auto",
             default=default_port,
             show_default=True,
-            help="Port of the first node. The other nodes use consecutive ports. Cluster nodes also use"
-            " their port + 10000. `auto` finds free ports.",
+            help="Port of the first node. The other nodes use consecutive ports. The cluster bus uses each"
+            " node's port + 10000. `auto` finds free ports.",
         ),
         click.option(
             "--bind",
@@ -99,7 +100,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             "--dir",
             "directory",
             type=click.Path(file_okay=False),
-            help="Keep data, options and logs in this directory for the next start.",
+            help="Store data, options and logs in this directory, so that they survive a restart.",
         ),
         click.option(
             "--config",
@@ -119,7 +120,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         click.option(
             "--modules",
             metavar="NAME,...",
-            help="Modules to enable: a list such as json,search, or `all` or `none`.  [default: all for"
+            help="Modules to enable: `all`, `none`, or a list such as `json,search`.  [default: all for"
             " Redis 8, otherwise none]",
         ),
         click.option(

@@ -26,7 +26,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-cluster-check",
         action="store_true",
-        help="report the requests that would fail or behave differently on a cluster; exit with 1 on errors",
+        help="report the requests that would fail or behave differently on a cluster. The run fails if any"
+        " errors are found",
     )
     group.addoption(
         "--redis-cluster-check-json",
@@ -39,13 +40,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="NAME|FILE",
         help="report the requests that a managed service would reject. Choose elasticache,"
         " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
-        " NAME@VERSION, or a .toml file; exit with 1 on errors",
+        " NAME@VERSION, or a .toml file. The run fails if any errors are found",
     )
     group.addoption(
         "--redis-find-bugs",
         action="store_true",
-        help="after the suite, repeat its tests with faults, and report the bugs found; exit with 1 on"
-        " errors",
+        help="rerun the tests with injected faults, and report any bugs. The run fails if any errors are"
+        " found",
     )
     group.addoption(
         "--redis-find-bugs-json", metavar="PATH", help="search for bugs, and write the report as JSON"
@@ -54,16 +55,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fail-on",
         choices=("error", "warning"),
         metavar="error|warning",
-        help="minimum severity that fails the bug search (default: error, or warning with"
-        " --redis-fault-kinds)",
+        help="minimum severity that makes --redis-find-bugs fail. The default is `error`, or `warning` if"
+        " you pass --redis-fault-kinds",
     )
     group.addoption(
         "--redis-baseline",
         metavar="PATH",
-        help="file of known findings, which do not fail the run",
+        help="file that lists known findings. Only new findings fail the run",
     )
     group.addoption(
-        "--redis-baseline-update", action="store_true", help="add the findings of this run to the baseline"
+        "--redis-baseline-update", action="store_true", help="add this run's findings to the baseline"
     )
     group.addoption(
         "--redis-faults",
@@ -73,7 +74,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-kinds",
         metavar="KIND,...",
-        help="faults to inject, unless the test's marker lists its own. --redis-faults defaults to"
+        help="faults to inject, unless the test's marker lists its own. With --redis-faults, the default is"
         " lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. You can also"
         " choose restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race,"
         " reordered or `all`. --redis-find-bugs also supports concurrent_call and app_crash. By"
@@ -83,31 +84,43 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-budget",
         type=int,
         metavar="RUNS",
-        help="maximum number of injection points per test, or in total for --redis-find-bugs",
+        help="maximum number of runs with an injected fault. The limit applies to each test with"
+        " --redis-faults, and to the whole session with --redis-find-bugs",
     )
     group.addoption(
-        "--redis-fault-seed", type=int, metavar="SEED", help="random seed for sampling the injection points"
+        "--redis-fault-seed",
+        type=int,
+        metavar="SEED",
+        help="random seed for choosing which faults to try when there are too many",
     )
     group.addoption(
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="duration of an outage, in real seconds; values below 6 also shorten the late_reply fault"
-        " (default: 10)",
+        help="how long the `outage` fault keeps the servers down (default: 10). The `late_reply` fault"
+        " delays a reply by the same time, up to 6 seconds",
     )
     group.addoption(
-        "--redis-fault-timeout", type=float, metavar="SECONDS", help="time limit for each run with a fault"
+        "--redis-fault-timeout",
+        type=float,
+        metavar="SECONDS",
+        help="time limit for each run with an injected fault",
     )
     group.addoption(
         "--redis-fault-allow-errors",
         metavar="CLASS,...",
-        help="exceptions that do not count as failures after a fault, such as redis.ConnectionError;"
-        " `client` allows all client library errors",
+        help="exceptions that a test may raise when a fault is injected, such as redis.ConnectionError. Pass"
+        " `client` to allow any error from the client library",
     )
-    group.addoption("--redis-fault-at", metavar="POINT", help="replay a single injection point from a report")
+    group.addoption(
+        "--redis-fault-at",
+        metavar="POINT",
+        help="reproduce a reported failure by injecting only its fault. Copy POINT from the report's replay"
+        " line",
+    )
     parser.addini(
         "redis_cluster_allow",
-        "findings for the cluster check to ignore, one per line: RULE [COMMAND [KEY]]",
+        "findings that --redis-cluster-check should ignore, one per line: RULE [COMMAND [KEY]]",
         type="linelist",
     )
     parser.addini("redis_baseline", "the default for --redis-baseline, relative to the project root")
