@@ -81,7 +81,7 @@ password_option = click.option(
     "password",
     envvar=PASSWORD_VARIABLE,
     metavar="PASSWORD",
-    help=f"Password for the nodes. The environment variable {PASSWORD_VARIABLE} is safer.",
+    help=f"Password for the nodes. It is safer to set the {PASSWORD_VARIABLE} environment variable.",
 )
 user_option = click.option("--user", metavar="NAME", help="ACL user name. Requires a password.")
 askpass_option = click.option("--askpass", is_flag=True, help="Ask for the password.")

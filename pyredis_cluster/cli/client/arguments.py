@@ -137,7 +137,7 @@ class _Task:
     type=click.FloatRange(0, 1e6),
     default=CONNECT_LIMIT_S,
     metavar="SECONDS",
-    help=f"The time limit for connecting; {CONNECT_LIMIT_S:g} by default, and 0 for none.",
+    help=f"Connection timeout (default: {CONNECT_LIMIT_S:g}). Use 0 for no timeout.",
 )
 @click.option("-4", "prefers_ipv4", is_flag=True, help="Try the host's IPv4 addresses first.")
 @click.option("-6", "prefers_ipv6", is_flag=True, help="Try the host's IPv6 addresses first.")
