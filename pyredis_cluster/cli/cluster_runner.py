@@ -26,7 +26,7 @@ _INTERRUPTED_TEXT = (
 
 @click.group()
 def cluster() -> None:
-    """Create and manage any Redis cluster, like redis-cli --cluster."""
+    """Create and manage real or emulated clusters, as you would with redis-cli --cluster."""
 
 
 @dataclass(frozen=True, slots=True)

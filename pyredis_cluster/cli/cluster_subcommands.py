@@ -339,7 +339,7 @@ def set_timeout_command(common: Common, address: str, milliseconds: int) -> int:
 @click.option("--cluster-from", metavar="HOST:PORT", help="The source server. It must not be a cluster node.")
 @click.option("--cluster-from-user", metavar="NAME", help="User name for the source server.")
 @click.option("--cluster-from-pass", metavar="PASSWORD", help="Password for the source server.")
-@click.option("--cluster-from-askpass", is_flag=True, help="Ask for the password for the source server.")
+@click.option("--cluster-from-askpass", is_flag=True, help="Prompt for the source server's password.")
 @click.option("--cluster-copy", is_flag=True, help="Copy the keys instead of moving them.")
 @_TIMEOUT
 @_REPLACE

@@ -53,7 +53,7 @@ class _KeepsWords(click.Command):
 @click.option(
     "--web",
     is_flag=True,
-    help="Serve a web page that shows and controls the cluster. Also enables FAULT, the command for"
+    help="Serve a web page for monitoring and controlling the cluster. Also enables FAULT, the command for"
     " injecting faults.",
 )
 @click.option(
@@ -164,11 +164,11 @@ class _WithCommand(click.Command):
 @tool_options
 @click.pass_context
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
-    """Run a command, such as a test suite, with a new cluster.
+    """Start a new cluster and run a command, such as your test runner, against it.
 
-    The command can read the addresses from REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. It can inject
-    faults with FAULT, an extra Redis command. When the command exits, `run` stops the nodes and returns the
-    same exit code.
+    The command can read the addresses from REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. Your tests
+    can inject faults by sending FAULT, a command that pyredis-cluster adds to Redis. When your command exits,
+    `run` stops the nodes and returns the same exit code.
     """
     from pyredis_cluster.cli.run.suite import run_suite
     from pyredis_cluster.deployment.environment import parse_templates
@@ -219,9 +219,9 @@ def status(
 ) -> int:
     """Show a cluster's nodes, slots and replication lag.
 
-    Pass the address or redis:// URL of any node, or the name of a detached cluster. The default is the
-    cluster that `up --detach` started from this directory, or else 127.0.0.1:7000. The exit code is 1 if
-    there are problems.
+    Pass the address or redis:// URL of any node, or the name of a detached cluster. By default, `status`
+    checks the cluster that you started from this directory with `up --detach`. If there is none, it connects
+    to 127.0.0.1:7000. The exit code is 1 if there are problems.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials

@@ -171,9 +171,15 @@ class _Task:
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.option("--csv", is_flag=True, help="Print comma-separated values.")
 @click.option(
-    "-d", "delimiter", default="\n", metavar="TEXT", help="With --raw, the delimiter between values."
+    "-d",
+    "delimiter",
+    default="\n",
+    metavar="TEXT",
+    help="Delimiter to print between values when using --raw.",
 )
-@click.option("-D", "end", default="\n", metavar="TEXT", help="With --raw, the delimiter after each reply.")
+@click.option(
+    "-D", "end", default="\n", metavar="TEXT", help="Delimiter to print after each reply when using --raw."
+)
 @click.option(
     "--show-pushes",
     type=bool,
@@ -190,7 +196,11 @@ class _Task:
 @click.option("--scan", "scans", is_flag=True, help="List the server's keys.")
 @click.option("--pattern", metavar="PATTERN", help="With --scan, list only matching keys.")
 @click.option(
-    "--count", type=int, default=10, metavar="N", help="With --scan, the COUNT argument to pass to SCAN."
+    "--count",
+    type=int,
+    default=10,
+    metavar="N",
+    help="Number of keys to request per SCAN call when using --scan.",
 )
 @click.option("--pipe", "pipes", is_flag=True, help="Send raw Redis protocol from standard input.")
 @click.option(

@@ -42,7 +42,8 @@ _OPTIONS: Final = (
         "--cluster-allow",
         multiple=True,
         metavar="'RULE [COMMAND [KEY]]'",
-        help="Ignore matching findings from --cluster-check or --check-for. Can be repeated.",
+        help="Tell --cluster-check and --check-for to ignore a rule. Add a command and a key pattern to"
+        " ignore only matching requests. Can be repeated.",
     ),
     click.option(
         "--find-bugs",
@@ -53,7 +54,8 @@ _OPTIONS: Final = (
     click.option(
         "--fail-on",
         type=click.Choice(["error", "warning"]),
-        help="Minimum severity that makes --find-bugs fail.  [default: error, or warning with --fault-kinds]",
+        help="With --find-bugs, fail the run on findings of this severity or higher.  [default: error, or"
+        " warning with --fault-kinds]",
     ),
     click.option(
         "--baseline",
@@ -79,7 +81,7 @@ _OPTIONS: Final = (
         help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
         " failover, reshard and stale_read. You can also choose restart, outage, dead, frozen,"
         " black_hole, late_reply, readonly, expiry, race, reordered or `all`. --find-bugs also supports"
-        " app_crash. By default, it tries all faults except lost_write and stale_read.",
+        " app_crash. With --find-bugs, the default is all faults except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
@@ -91,14 +93,14 @@ _OPTIONS: Final = (
         "--fault-seed",
         type=int,
         metavar="SEED",
-        help="Random seed for choosing which faults to try when there are too many.",
+        help="Seed used to pick a random sample of faults when there are more than --fault-budget allows.",
     ),
     click.option(
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="How long the `outage` fault keeps the servers down. The `late_reply` fault delays a reply by"
-        " the same time, up to 6 seconds.  [default: 10]",
+        help="How long the `outage` fault keeps the servers down. Also sets the delay for the `late_reply`"
+        " fault, capped at 6 seconds.  [default: 10]",
     ),
     click.option(
         "--fault-timeout",
@@ -123,8 +125,8 @@ _OPTIONS: Final = (
     click.option(
         "--fault-at",
         metavar="POINT",
-        help="Reproduce a reported failure by injecting only its fault. Copy POINT from the report's replay"
-        " line.",
+        help="Reproduce a reported failure by injecting only the fault that caused it. Copy POINT from the"
+        " report's replay line.",
     ),
 )
 

@@ -64,14 +64,15 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.Choice(["keep", "close"]),
             is_flag=False,
             flag_value="keep",
-            help="Provide one stable address on --port, as a managed service does. It forwards connections"
-            " to the current primary, or to any node of a cluster. The first node moves to --port + 1."
-            " Pass `close` to drop existing connections after a failover.",
+            help="Expose a single fixed endpoint on the port given by --port, as managed services do. It"
+            " forwards connections to the current primary, or to any node of a cluster. Node ports then"
+            " start one above the --port value. Pass `close` to drop existing connections after a"
+            " failover.",
         ),
         click.option(
             "--hosted",
             metavar="NAME|FILE",
-            help="Emulate a managed service, including its disabled commands. Choose elasticache,"
+            help="Emulate a managed service and reject the commands that it disables. Choose elasticache,"
             " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
             " NAME@VERSION, or a .toml file.",
         ),
@@ -81,8 +82,8 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             metavar="PORT|auto",
             default=default_port,
             show_default=True,
-            help="Port of the first node. The other nodes use consecutive ports. The cluster bus uses each"
-            " node's port + 10000. `auto` finds free ports.",
+            help="Port of the first node. The other nodes use consecutive ports. Each node's cluster bus"
+            " port is its client port plus 10000. `auto` finds free ports.",
         ),
         click.option(
             "--bind",

@@ -55,8 +55,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fail-on",
         choices=("error", "warning"),
         metavar="error|warning",
-        help="minimum severity that makes --redis-find-bugs fail. The default is `error`, or `warning` if"
-        " you pass --redis-fault-kinds",
+        help="with --redis-find-bugs, fail the run on findings of this severity or higher. The default is"
+        " `error`, or `warning` if you pass --redis-fault-kinds",
     )
     group.addoption(
         "--redis-baseline",
@@ -77,28 +77,29 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="faults to inject, unless the test's marker lists its own. With --redis-faults, the default is"
         " lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. You can also"
         " choose restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race,"
-        " reordered or `all`. --redis-find-bugs also supports concurrent_call and app_crash. By"
-        " default, it tries all faults except lost_write and stale_read",
+        " reordered or `all`. --redis-find-bugs also supports concurrent_call and app_crash. With"
+        " --redis-find-bugs, the default is all faults except lost_write and stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
         type=int,
         metavar="RUNS",
-        help="maximum number of runs with an injected fault. The limit applies to each test with"
-        " --redis-faults, and to the whole session with --redis-find-bugs",
+        help="maximum number of runs with an injected fault. With --redis-faults, the limit is per test;"
+        " with --redis-find-bugs, it is per session",
     )
     group.addoption(
         "--redis-fault-seed",
         type=int,
         metavar="SEED",
-        help="random seed for choosing which faults to try when there are too many",
+        help="seed used to pick a random sample of faults when there are more than --redis-fault-budget"
+        " allows",
     )
     group.addoption(
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="how long the `outage` fault keeps the servers down (default: 10). The `late_reply` fault"
-        " delays a reply by the same time, up to 6 seconds",
+        help="how long the `outage` fault keeps the servers down (default: 10). Also sets the delay for the"
+        " `late_reply` fault, capped at 6 seconds",
     )
     group.addoption(
         "--redis-fault-timeout",
@@ -115,8 +116,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-at",
         metavar="POINT",
-        help="reproduce a reported failure by injecting only its fault. Copy POINT from the report's replay"
-        " line",
+        help="reproduce a reported failure by injecting only the fault that caused it. Copy POINT from the"
+        " report's replay line",
     )
     parser.addini(
         "redis_cluster_allow",
