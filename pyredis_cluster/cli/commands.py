@@ -65,7 +65,8 @@ class _KeepsWords(click.Command):
     "--name",
     default="",
     metavar="NAME",
-    help="Name a detached cluster, so that `down` and `status` can find it from any directory.",
+    help="Give the cluster a name when using --detach, so that `down` and `status` can find it from any"
+    " directory.",
 )
 @click.option(
     "--end-with-parent",
@@ -88,8 +89,8 @@ def up(
 ) -> int:
     """Start a local cluster. Stop it with Ctrl-C, or with `down` if you used --detach.
 
-    Any redis.conf directive also works as an option, such as --cluster-node-timeout 500. It applies to all
-    nodes.
+    You can also pass any redis.conf directive as an option (for example, --cluster-node-timeout 500). It
+    applies to all nodes.
     """
     if name and not detach:
         raise click.UsageError("--name needs --detach.")
@@ -166,9 +167,9 @@ class _WithCommand(click.Command):
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
     """Start a new cluster and run a command, such as your test runner, against it.
 
-    The command can read the addresses from REDIS_URL, REDIS_HOST, REDIS_PORT and REDIS_NODES. Your tests
-    can inject faults by sending FAULT, a command that pyredis-cluster adds to Redis. When your command exits,
-    `run` stops the nodes and returns the same exit code.
+    Your command can read the node addresses from the environment variables REDIS_URL, REDIS_HOST, REDIS_PORT
+    and REDIS_NODES. Your tests can inject faults with the FAULT command, which is specific to
+    pyredis-cluster. When your command exits, `run` stops the nodes and returns the same exit code.
     """
     from pyredis_cluster.cli.run.suite import run_suite
     from pyredis_cluster.deployment.environment import parse_templates
@@ -199,7 +200,7 @@ def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, 
     default=1.0,
     show_default=True,
     metavar="SECONDS",
-    help="Time between updates with --watch or --web.",
+    help="Refresh interval for --watch and --web.",
 )
 @click.option("--json", "is_json", is_flag=True, help="Print JSON, one line for each update.")
 @password_option

@@ -146,7 +146,9 @@ class _Task:
 )
 @user_option
 @askpass_option
-@click.option("--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn about a password in -a or -u.")
+@click.option(
+    "--no-auth-warning", "is_quiet", is_flag=True, help="Do not warn when a password is passed with -a or -u."
+)
 @click.option("-n", "database", type=int, default=0, metavar="NUMBER", help="The database number.")
 @click.option("-c", "follows_redirections", is_flag=True, help="Follow MOVED and ASK redirections.")
 @click.option("-2", "resp2", is_flag=True, help="Use RESP2. This is the default unless you pass --json.")

@@ -30,7 +30,7 @@ _OPTIONS: Final = (
         multiple=True,
         metavar="NAME|FILE",
         help="Report the requests that a managed service would reject. Accepts the same names as --hosted."
-        " Starts a single server by default.",
+        " With this option, `run` defaults to a standalone server instead of a cluster.",
     ),
     click.option(
         "--cluster-check-json",
@@ -42,14 +42,14 @@ _OPTIONS: Final = (
         "--cluster-allow",
         multiple=True,
         metavar="'RULE [COMMAND [KEY]]'",
-        help="Tell --cluster-check and --check-for to ignore a rule. Add a command and a key pattern to"
-        " ignore only matching requests. Can be repeated.",
+        help="Tell --cluster-check and --check-for to ignore a rule. To ignore the rule only for certain"
+        " requests, also specify a command and a key pattern. Can be repeated.",
     ),
     click.option(
         "--find-bugs",
         is_flag=True,
-        help="Repeat the command with injected faults, and report any bugs. The exit code is 1 if any errors"
-        " are found.",
+        help="Rerun your command while injecting faults, and report any bugs found. The exit code is 1 if"
+        " any errors are found.",
     ),
     click.option(
         "--fail-on",
@@ -93,7 +93,7 @@ _OPTIONS: Final = (
         "--fault-seed",
         type=int,
         metavar="SEED",
-        help="Seed used to pick a random sample of faults when there are more than --fault-budget allows.",
+        help="Random seed for choosing faults when the number of possible faults exceeds --fault-budget.",
     ),
     click.option(
         "--fault-outage",

@@ -41,6 +41,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
     options = (
         click.option(
             "--primaries",
+            metavar="N",
             type=click.IntRange(1, 1000),
             default=3,
             show_default=True,
@@ -48,6 +49,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         ),
         click.option(
             "--replicas",
+            metavar="N",
             type=click.IntRange(0, 100),
             help=f"The number of replicas for each primary.  [default: {_REPLICAS_OF_A_CLUSTER},"
             f" with --sentinels {_REPLICAS_OF_A_GROUP}, with --standalone 0]",
@@ -55,6 +57,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         click.option("--standalone", is_flag=True, help="Start one server instead of a cluster."),
         click.option(
             "--sentinels",
+            metavar="N",
             type=click.IntRange(1, 100),
             help="Use Sentinel instead of a cluster: start this many sentinels, plus a primary and its"
             " replicas.",
@@ -65,16 +68,16 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             is_flag=False,
             flag_value="keep",
             help="Expose a single fixed endpoint on the port given by --port, as managed services do. It"
-            " forwards connections to the current primary, or to any node of a cluster. Node ports then"
-            " start one above the --port value. Pass `close` to drop existing connections after a"
-            " failover.",
+            " forwards connections to the current primary, or to any node of a cluster. The nodes then"
+            " use consecutive ports, starting at PORT + 1. Pass `close` to drop existing connections"
+            " after a failover.",
         ),
         click.option(
             "--hosted",
             metavar="NAME|FILE",
-            help="Emulate a managed service and reject the commands that it disables. Choose elasticache,"
-            " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
-            " NAME@VERSION, or a .toml file.",
+            help="Emulate a managed service and reject the commands that it disables. NAME is elasticache,"
+            " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss or memorystore,"
+            " optionally followed by @VERSION. FILE is a .toml file that describes the service.",
         ),
         click.option(
             "--port",

@@ -38,9 +38,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-check-for",
         action="append",
         metavar="NAME|FILE",
-        help="report the requests that a managed service would reject. Choose elasticache,"
-        " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss, memorystore,"
-        " NAME@VERSION, or a .toml file. The run fails if any errors are found",
+        help="report the requests that a managed service would reject. NAME is elasticache,"
+        " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss or memorystore,"
+        " optionally followed by @VERSION. FILE is a .toml file that describes the service. The run"
+        " fails if any errors are found",
     )
     group.addoption(
         "--redis-find-bugs",
@@ -55,8 +56,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fail-on",
         choices=("error", "warning"),
         metavar="error|warning",
-        help="with --redis-find-bugs, fail the run on findings of this severity or higher. The default is"
-        " `error`, or `warning` if you pass --redis-fault-kinds",
+        help="with --redis-find-bugs, fail the run on findings of this severity or higher. Defaults to"
+        " `warning` if you pass --redis-fault-kinds, and to `error` otherwise",
     )
     group.addoption(
         "--redis-baseline",
@@ -74,11 +75,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-kinds",
         metavar="KIND,...",
-        help="faults to inject, unless the test's marker lists its own. With --redis-faults, the default is"
-        " lost_request, lost_reply, lost_write, kill, failover, reshard and stale_read. You can also"
-        " choose restart, outage, dead, frozen, black_hole, late_reply, readonly, expiry, race,"
-        " reordered or `all`. --redis-find-bugs also supports concurrent_call and app_crash. With"
-        " --redis-find-bugs, the default is all faults except lost_write and stale_read",
+        help="kinds of faults to inject. A test can override this list with the redis_faults marker. With"
+        " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
+        " and stale_read. You can also choose restart, outage, dead, frozen, black_hole, late_reply,"
+        " readonly, expiry, race, reordered or `all`. --redis-find-bugs also supports concurrent_call"
+        " and app_crash. With --redis-find-bugs, the default is all faults except lost_write and"
+        " stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
@@ -91,8 +93,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-seed",
         type=int,
         metavar="SEED",
-        help="seed used to pick a random sample of faults when there are more than --redis-fault-budget"
-        " allows",
+        help="random seed for choosing faults when the number of possible faults exceeds"
+        " --redis-fault-budget",
     )
     group.addoption(
         "--redis-fault-outage",
@@ -110,8 +112,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-fault-allow-errors",
         metavar="CLASS,...",
-        help="exceptions that a test may raise when a fault is injected, such as redis.ConnectionError. Pass"
-        " `client` to allow any error from the client library",
+        help="exceptions (such as redis.ConnectionError) that do not count as test failures when a fault is"
+        " injected. Pass `client` to allow any error from the client library",
     )
     group.addoption(
         "--redis-fault-at",
