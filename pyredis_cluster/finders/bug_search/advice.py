@@ -12,6 +12,10 @@ IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each 
 BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
 _NEW_PRIMARY: Final = "Ask for the primary again after an error."
 _LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
+_WATCHED: Final = (
+    "The transaction ran twice. A WATCH loop also retries if the reply to EXEC is lost, so store an id for"
+    " the operation in the transaction, and check it first."
+)
 POPPED: Final = "A popped element is lost with its reply. Keep it until it is done, as LMOVE and XACK allow."
 
 _BY_ERROR: Final = {
@@ -49,6 +53,15 @@ def has_lost_element(evidence: Evidence) -> bool:
     return evidence.fault in UNANSWERED and hit.has_written and hit.moment.command.endswith(POPS)
 
 
+def _has_committed_again(evidence: Evidence) -> bool:
+    now, usual = (
+        [sent.moment.command for sent in call.requests] for call in (evidence.call, evidence.normal_call)
+    )
+    return (
+        evidence.hit.moment.command == "exec" and "watch" in now and now.count("exec") > usual.count("exec")
+    )
+
+
 def advice_for(evidence: Evidence) -> str:
     """The most specific advice that is known for a failed run."""
     run, fault, failure = evidence.run, evidence.fault, evidence.failure
@@ -61,6 +74,8 @@ def advice_for(evidence: Evidence) -> str:
         return advice
     if run.has_restarted_unseen and reads_like_break(failure.last_error):
         return "The server was back before the next request. Check an idle connection before use, or retry."
+    if fault in UNANSWERED and _has_committed_again(evidence):
+        return _WATCHED
     if fault is Fault.LOST_REPLY and not (evidence.hit.has_written and evidence.is_resent):
         return BROKEN
     commands = [sent.moment.command for sent in evidence.normal.requests if fault is Fault.RESTART]

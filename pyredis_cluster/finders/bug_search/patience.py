@@ -72,7 +72,7 @@ class Patience:
         if hangs >= (1 if self._is_impatient else _MOST_HANGS):
             return "after a similar hang"
         if self._is_impatient and wait_of(step) in self._waited_out:
-            return "because such a client has already waited out their fault"
+            return "because they would repeat a long wait"
         most_s = _MOST_PAIRING_S if step.point.fault is Fault.CONCURRENT_CALL else _MOST_WAITING_S
         is_spent = self._is_impatient and self._waited_s[step.point.fault] >= most_s
         return "because their kinds take long" * is_spent

@@ -26,6 +26,8 @@ from pyredis_cluster.finders.fault_runs.steps import Step, Test
 
 ON_REQUEST: Final = ("lost_write", "stale_read")
 """The kinds whose findings mostly show a risk that the application has chosen to take."""
+_UNFINISHED: Final = frozenset({Fault.DEAD, Fault.FROZEN, Fault.RESHARD_HALF})
+"""These leave a shard without its replica or with an open slot, so a test's own failover would hang."""
 _SPOILED: Final = "Most tests fail when they are repeated. Does one of them leave state behind?"
 
 
@@ -120,6 +122,8 @@ class Search(Engine[Case]):
     async def reason_to_skip(self, step: Step, hangs: int, execute: Execute) -> str:
         if variant_of(step) in self._settled and self._request.only is None:
             return "because they repeat a settled case"
+        if step.test.run.changes_topology and step.point.fault in _UNFINISHED and self._request.only is None:
+            return "because their test changes the topology itself"
         reason = self._patience.reason_to_skip(step, hangs)
         if not reason and step.test not in self._normal:
             self._normal[step.test] = await self.control(step.test, execute)

@@ -31,6 +31,7 @@ from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import MissingError, StartError, StateError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
@@ -42,6 +43,10 @@ _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 _OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
 """The errors of a fault that does not come about. Only MissingError is known to be caused by the test."""
 _CUTTING: Final = AT_ANY_TIME | {Fault.LOST_REQUEST, Fault.LOST_REPLY, Fault.KILL}
+_CHANGES: Final = frozenset(
+    {"killed", "paused", "started", "became_primary", "slot_migrating", "+switch-master"}
+)
+"""The kinds of events, and a channel of sentinels, that show a change of the topology."""
 _RECONNECT_S: Final = 4.0
 """The time that listeners get in a follow-up run. It is below the usual timeouts of clients."""
 _PAUSE_S: Final = 0.002
@@ -89,6 +94,7 @@ class Injector:
         self._ledger: Ledger | None = Ledger(self.run, locate, copies_keys=copies_keys)
         """None once the test has ended."""
         self._connections: set[object] = set()
+        self._watched: set[Timeline] = set()
         self._traffic = Traffic(stopped)
         self._shard: Shard | None = None
         self._subscribers: list[Waiter] = []
@@ -183,6 +189,7 @@ class Injector:
         if sent.number == 1 or is_hit:
             self.run.passwords.update(passwords_in(arrival.session.server.config))
         if point is None:
+            self._watch(arrival.shard.deployment.place.timeline)
             execute()
         elif is_hit:
             if point.fault is not Fault.STALE_READ or self._is_behind(arrival):
@@ -207,6 +214,14 @@ class Injector:
                 self._shard.release_replication()  # The replica is only late, so the wait for it ends.
                 self.run.obstacle = WAITS_FOR_REPLICA
             self._run_plainly(arrival, execute)
+
+    def _watch(self, timeline: Timeline) -> None:
+        if timeline not in self._watched:
+            timeline.listeners.append(self._note_event)
+            self._watched.add(timeline)
+
+    def _note_event(self, event: Event) -> None:
+        self.run.changes_topology |= event.fields.get("channel", event.kind) in _CHANGES
 
     def _run_plainly(self, arrival: Arrival, execute: Callable[[], object]) -> None:
         execute()
@@ -315,6 +330,8 @@ class Injector:
         ledger, self._ledger = self._ledger, None
         if ledger is not None:
             ledger.close()
+            while self._watched:
+                self._watched.pop().listeners.remove(self._note_event)
             self._connections = {sent.connection for sent in self.run.requests}
 
     def result(self) -> Run:

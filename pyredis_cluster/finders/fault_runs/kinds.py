@@ -86,7 +86,7 @@ _NEEDS: Final = (
     Need(("stale_read",), "a client that reads its writes from a replica"),
     Need(
         ("readonly",),
-        "a client of an endpoint that keeps old connections",
+        "an endpoint that keeps connections open after a failover",
         "--standalone --replicas 1 --endpoint",
         "the marker redis_sentinel(sentinels=0, endpoint=True)",
     ),

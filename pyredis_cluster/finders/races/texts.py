@@ -78,6 +78,8 @@ def _value_of(state: KeyState | None) -> str:
         return "is deleted"
     words = [each for item in state.items or () for each in item if each is not None]
     text = reply_text(words[0] if state.type == "string" else words)
+    if state.type == "string" and len(text) > 40:
+        return f"= {_cut(text, 40)} ({len(words[0])} bytes)"
     is_readable = state.type == "string" or (words[:1] != [b""] and len(text) <= 40)
     return f"= {_cut(text, 40)}" if is_readable else f"is a {state.type} of size {state.size}"
 
@@ -90,9 +92,10 @@ def _fix_for(read: Exchange, act: Exchange) -> str:
     if not act.is_attempt:
         return "Read the value once, and expect that it may be missing."
     if is_same_key and is_set and is_missing:
-        fix = f"Use {'HSETNX' if is_hash else 'SET NX'} and check its reply; for a counter, use INCR."
+        command = "HSETNX" if is_hash else "SET NX"
+        fix = f"Use {command} and check its reply if the value is only created once. For a counter, use INCR."
     elif is_same_key and is_set and read.command.endswith("get") and read.reply.lstrip("-").isdecimal():
-        fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}."
+        fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}, and check the reply."
     elif is_same_key and read.command in ("get", "exists") and act.command in ("del", "unlink"):
         fix = "Use GETDEL."
     elif read.command in ("lindex", "lrange") and (act.command in _REMOVING or not is_same_key):

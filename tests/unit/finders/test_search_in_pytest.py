@@ -45,6 +45,33 @@ def test_skipped_points_do_not_use_the_budget(search):
     assert (report["tried"], report["left_out"]) == (5, {"because they repeat a settled case": 2})
 
 
+def test_faults_that_would_block_the_failover_of_a_test_are_left_out(search):
+    suite = """
+    def test_it(redis_cluster):
+        redis_cluster.client().set("key", "value")
+        redis_cluster.node_for("key").kill()
+        redis_cluster.clock.advance(seconds=30)
+        redis_cluster.wait_ready(1)
+    """
+    report = search(suite, "--redis-fault-kinds=dead,frozen,reshard")
+    assert (report["rules"], report["tried"]) == ([], 1)
+    assert list(report["left_out"]) == ["because their test changes the topology itself"]
+
+
+def test_a_watch_loop_that_commits_twice_is_explained(search):
+    app = """
+    def count(client):
+        def step(pipe):
+            visits = int(pipe.get("visits") or 0)
+            pipe.multi()
+            pipe.set("visits", visits + 1)
+        client.transaction(step, "visits")
+    """
+    suite = "def test_it(plain): app.count(plain); assert plain.get('visits') == b'1'"
+    (finding,) = search(suite, app=app)["findings"]
+    assert finding["advice"].startswith("The transaction ran twice.")
+
+
 def test_a_baseline_does_not_hide_another_bug_in_the_same_function(search):
     search(WORK, "--redis-baseline=known", "--redis-baseline-update", app=LOST_TTL)
     assert search(WORK, "--redis-baseline=known", app=SWALLOWED)["rules"] == ["swallowed_error"]
