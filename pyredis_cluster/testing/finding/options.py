@@ -107,7 +107,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-timeout",
         type=float,
         metavar="SECONDS",
-        help="time limit for each run with an injected fault",
+        help="maximum time a test may take when it is rerun with an injected fault",
     )
     group.addoption(
         "--redis-fault-allow-errors",

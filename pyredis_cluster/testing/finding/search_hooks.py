@@ -164,7 +164,7 @@ class SearchHooks:
         if self._report is not None:
             terminalreporter.section("Redis bugs", red=bool(self._report.failures))
             hint = [] if self._results.requests else fakeredis_hint(self._config)
-            terminalreporter.line("\n".join([str(self._report), *hint]))
+            terminalreporter.line("\n".join([*hint, str(self._report)]))
             Failures(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 
 
