@@ -243,7 +243,7 @@ def test_a_command_that_fails_undisturbed_gets_no_fault(tmp_path):
         ("--faults --dir data", "cannot be used with --dir"),
         ("--fault-jobs 2 --port 7000", "each run needs ports of its own"),
         ("--find-bugs --faults", "cannot be used with --faults"),
-        ("--faults --baseline known.txt", "needs --find-bugs or --cluster-check"),
+        ("--faults --baseline known.txt", "needs --find-bugs, --cluster-check"),
         ("--find-bugs --baseline known.txt", "create it with --baseline-update"),
         ("--fault-kinds crash", "there is no kind of fault 'crash'"),
         ("--cluster-allow KEYS", "there is no rule 'KEYS'"),

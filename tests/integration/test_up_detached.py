@@ -157,7 +157,7 @@ def test_down_does_not_lose_data_that_cannot_be_saved(call: Call, tmp_path: Path
         True,
         True,
     )
-    assert "data that was not saved is lost" in call("down").stdout
+    assert "unsaved data is lost" in call("down").stdout
     assert not listens(node["port"])
 
 

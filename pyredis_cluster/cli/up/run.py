@@ -165,5 +165,7 @@ class _SignalHandler:
         self._fleet.kill()
         if self._temporary:
             shutil.rmtree(self._temporary, ignore_errors=True)
-        complain("Stopped immediately: unsaved data is lost." if not self._temporary else "Ended at once.")
+        complain(
+            "Stopped immediately: unsaved data is lost." if not self._temporary else "Stopped immediately."
+        )
         os._exit(1)

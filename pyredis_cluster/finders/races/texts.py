@@ -79,7 +79,7 @@ def _value_of(state: KeyState | None) -> str:
     words = [each for item in state.items or () for each in item if each is not None]
     text = reply_text(words[0] if state.type == "string" else words)
     if state.type == "string" and len(text) > 40:
-        return f"= {_cut(text, 40)} ({len(words[0])} bytes)"
+        return f"= {_cut(text, 40)} ({state.size} bytes)"
     is_readable = state.type == "string" or (words[:1] != [b""] and len(text) <= 40)
     return f"= {_cut(text, 40)}" if is_readable else f"is a {state.type} of size {state.size}"
 

@@ -177,7 +177,7 @@ def test_options_are_checked(pytester: pytest.Pytester) -> None:
     result.assert_outcomes(errors=3)
     result.stdout.fnmatch_lines(
         [
-            "redis_cluster: the marker takes options by name only",
+            "redis_cluster: the marker accepts options by name only",
             "redis_cluster: there is no option 'replicas'; choose from primaries, replicas_per_primary, *",
             "redis_server: there is no directive 'maxmemori'; did you mean 'maxmemory'?",
         ]
