@@ -82,7 +82,7 @@ async def test_topologies_are_checked() -> None:
         }.items():
             with pytest.raises(hiredis.ReplyError, match=error):
                 node.run("FAULT", "TOPOLOGY", *words.split())
-        with pytest.raises(ValueError, match="what is to be false"):
+        with pytest.raises(ValueError, match="pass at least one of"):
             node.faults.topology(times=2)
         assert node.run("FAULT", "LIST") == []
 
@@ -92,5 +92,5 @@ async def test_only_nodes_of_clusters_have_a_topology() -> None:
     async with Server(config=ENABLED) as server:
         with pytest.raises(hiredis.ReplyError, match="cluster support disabled"):
             server.run("FAULT", "TOPOLOGY", "STALE")
-        with pytest.raises(RuntimeError, match="no node of a cluster"):
+        with pytest.raises(RuntimeError, match="not a cluster node"):
             server.faults.topology(stale=True)
