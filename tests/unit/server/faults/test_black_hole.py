@@ -82,5 +82,5 @@ def test_wrong_arguments(redis_server, words, error):
 
 @pytest.mark.parametrize("arguments", [{"seconds": 0}, {"client_id": 999}, {"client_id": 0}])
 def test_wrong_arguments_in_python(redis_server, arguments):
-    with pytest.raises(ValueError, match=r"longer than 0|no client|CLIENT ID"):
+    with pytest.raises(ValueError, match=r"must be above 0|no client|CLIENT ID"):
         redis_server.faults.black_hole(**arguments)
