@@ -19,15 +19,22 @@ from pyredis_cluster.finders.bug_search.rules.rule import Level, Match, Rule
 from pyredis_cluster.finders.fault_runs.calls import Place
 from pyredis_cluster.finders.fault_runs.campaign import RESENT, Choice, condition_of
 from pyredis_cluster.finders.fault_runs.engine import Engine, Execute, Trial
-from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, CALL_KINDS, SILENT, Fault, When, checked_kinds
+from pyredis_cluster.finders.fault_runs.kinds import (
+    ALL_KINDS,
+    CALL_KINDS,
+    OF_NODES,
+    SILENT,
+    Fault,
+    When,
+    checked_kinds,
+)
 from pyredis_cluster.finders.fault_runs.outcomes import OUR_FAILURE, Run, Verdict
 from pyredis_cluster.finders.fault_runs.points import Point, in_turns
 from pyredis_cluster.finders.fault_runs.steps import Step, Test
+from pyredis_cluster.server import errors as node_errors
 
 ON_REQUEST: Final = ("lost_write", "stale_read")
 """The kinds whose findings mostly show a risk that the application has chosen to take."""
-_UNFINISHED: Final = frozenset({Fault.DEAD, Fault.FROZEN, Fault.RESHARD_HALF})
-"""These leave a shard without its replica or with an open slot, so a test's own failover would hang."""
 _SPOILED: Final = "Most tests fail when they are repeated. Does one of them leave state behind?"
 
 
@@ -102,7 +109,10 @@ class Search(Engine[Case]):
         normal = self._normal[step.test]
         if step.point.fault is Fault.APP_CRASH:
             return crash_at(step.point, normal).run
-        return await execute(Trial(step.test, step.point, self.limit_s(step.test, step), normal=normal))
+        run = await execute(Trial(step.test, step.point, self.limit_s(step.test, step), normal=normal))
+        if run.failure is not None and run.failure.headline.startswith(node_errors.__name__):
+            return replace(run, hit=None, failure=None, obstacle="the test controls a node that is down")
+        return run
 
     def _evidence(self, step: Step, run: Run) -> Evidence:
         normal = self._normal[step.test]
@@ -122,8 +132,8 @@ class Search(Engine[Case]):
     async def reason_to_skip(self, step: Step, hangs: int, execute: Execute) -> str:
         if variant_of(step) in self._settled and self._request.only is None:
             return "because they repeat a settled case"
-        if step.test.run.changes_topology and step.point.fault in _UNFINISHED and self._request.only is None:
-            return "because their test changes the topology itself"
+        if step.test.run.has_own_faults and step.point.fault in OF_NODES and self._request.only is None:
+            return "because their test injects its own faults"
         reason = self._patience.reason_to_skip(step, hangs)
         if not reason and step.test not in self._normal:
             self._normal[step.test] = await self.control(step.test, execute)

@@ -43,10 +43,11 @@ _OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 _OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
 """The errors of a fault that does not come about. Only MissingError is known to be caused by the test."""
 _CUTTING: Final = AT_ANY_TIME | {Fault.LOST_REQUEST, Fault.LOST_REPLY, Fault.KILL}
-_CHANGES: Final = frozenset(
-    {"killed", "paused", "started", "became_primary", "slot_migrating", "+switch-master"}
+_OF_FAULTS: Final = (
+    *("killed", "stopped", "paused", "started", "fault_began"),
+    *("became_primary", "endpoint_moved", "slot_migrating", "slots_gained", "+switch-master"),
 )
-"""The kinds of events, and a channel of sentinels, that show a change of the topology."""
+"""The kinds of events, and a channel of sentinels, that show a fault or a change of the topology."""
 _RECONNECT_S: Final = 4.0
 """The time that listeners get in a follow-up run. It is below the usual timeouts of clients."""
 _PAUSE_S: Final = 0.002
@@ -94,7 +95,7 @@ class Injector:
         self._ledger: Ledger | None = Ledger(self.run, locate, copies_keys=copies_keys)
         """None once the test has ended."""
         self._connections: set[object] = set()
-        self._watched: set[Timeline] = set()
+        self._watched: dict[Timeline, Callable[[Event], None]] = {}
         self._traffic = Traffic(stopped)
         self._shard: Shard | None = None
         self._subscribers: list[Waiter] = []
@@ -189,7 +190,7 @@ class Injector:
         if sent.number == 1 or is_hit:
             self.run.passwords.update(passwords_in(arrival.session.server.config))
         if point is None:
-            self._watch(arrival.shard.deployment.place.timeline)
+            self._watch(arrival.shard.deployment)
             execute()
         elif is_hit:
             if point.fault is not Fault.STALE_READ or self._is_behind(arrival):
@@ -215,13 +216,16 @@ class Injector:
                 self.run.obstacle = WAITS_FOR_REPLICA
             self._run_plainly(arrival, execute)
 
-    def _watch(self, timeline: Timeline) -> None:
+    def _watch(self, deployment: Deployment[Any]) -> None:
+        timeline = deployment.place.timeline
         if timeline not in self._watched:
-            timeline.listeners.append(self._note_event)
-            self._watched.add(timeline)
+            self.run.has_own_faults |= any(NodeFaults(node.server).active for node in deployment.running)
+            self._watched[timeline] = partial(self._note_event, deployment)
+            timeline.listeners.append(self._watched[timeline])
 
-    def _note_event(self, event: Event) -> None:
-        self.run.changes_topology |= event.fields.get("channel", event.kind) in _CHANGES
+    def _note_event(self, deployment: Deployment[Any], event: Event) -> None:
+        if not deployment.has_ended:  # The end of a `with` block stops the nodes, too.
+            self.run.has_own_faults |= event.fields.get("channel", event.kind) in _OF_FAULTS
 
     def _run_plainly(self, arrival: Arrival, execute: Callable[[], object]) -> None:
         execute()
@@ -330,8 +334,9 @@ class Injector:
         ledger, self._ledger = self._ledger, None
         if ledger is not None:
             ledger.close()
-            while self._watched:
-                self._watched.pop().listeners.remove(self._note_event)
+            for timeline, listener in self._watched.items():
+                if listener in timeline.listeners:  # `run` removes all of them when it stops the nodes.
+                    timeline.listeners.remove(listener)
             self._connections = {sent.connection for sent in self.run.requests}
 
     def result(self) -> Run:

@@ -64,6 +64,13 @@ SLOW: Final = frozenset({Fault.OUTAGE, Fault.FROZEN, Fault.BLACK_HOLE, Fault.LAT
 """The faults whose runs wait in real time, for the fault or for a client's timeout."""
 SILENT: Final = frozenset({Fault.FROZEN, Fault.BLACK_HOLE})
 """The faults that drop packets."""
+OF_NODES: Final = frozenset(
+    {
+        *(Fault.RESTART, Fault.OUTAGE, Fault.KILL, Fault.DEAD, Fault.FROZEN, Fault.FAILOVER, Fault.READONLY),
+        *(Fault.LOST_WRITE, Fault.STALE_READ, Fault.RESHARD_HALF, Fault.RESHARD_MOVED),
+    }
+)
+"""The faults that stop a node or change its role, replication or slots. They clash with a test's own."""
 
 
 class Need(NamedTuple):

@@ -127,8 +127,8 @@ class Run:
     has_keys: bool = False
     """Whether the requests have copies of their keys."""
     is_traced: bool = False
-    changes_topology: bool = False
-    """In a normal run, whether the test itself has killed a node, caused a failover or moved a slot."""
+    has_own_faults: bool = False
+    """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
     race: RaceReport | None = None
     breaks: list[Break] = field(default_factory=list)
     """In a traced run, the connection errors that the client has raised."""

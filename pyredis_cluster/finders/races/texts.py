@@ -81,7 +81,7 @@ def _value_of(state: KeyState | None) -> str:
     if state.type == "string" and len(text) > 40:
         return f"= {_cut(text, 40)} ({state.size} bytes)"
     is_readable = state.type == "string" or (words[:1] != [b""] and len(text) <= 40)
-    return f"= {_cut(text, 40)}" if is_readable else f"is a {state.type} of size {state.size}"
+    return f"= {text}" if is_readable else f"is a {state.type} of size {state.size}"
 
 
 def _fix_for(read: Exchange, act: Exchange) -> str:

@@ -242,11 +242,11 @@ class Hosted(ABC, Generic[_NodeT]):
 
     def _end(self) -> None:
         EVERYWHERE.groups.discard(self)
-        for node in self.nodes:
-            node.stop(save=False)
         if self._deployment is not None:
             self._deployment.end()
-            self._deployment = None
+        for node in self.nodes:
+            node.stop(save=False)
+        self._deployment = None
         for reservation in self._reservations:
             reservation.close()
         self._reservations.clear()

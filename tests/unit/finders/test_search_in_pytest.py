@@ -45,17 +45,42 @@ def test_skipped_points_do_not_use_the_budget(search):
     assert (report["tried"], report["left_out"]) == (5, {"because they repeat a settled case": 2})
 
 
-def test_faults_that_would_block_the_failover_of_a_test_are_left_out(search):
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "get('key'); cluster.node_for('key').kill()",
+        "get('key'); cluster.replicas_for('key')[0].stop()",
+        "get('key'); cluster.replicas_for('key')[0].faults.hold_replication()",
+        "cluster.partition(cluster.replicas, cluster.primaries); get('key')",
+    ],
+)
+def test_the_nodes_of_a_test_with_its_own_fault_are_left_alone(search, steps):
+    suite = f"def test_it(redis_cluster): cluster = redis_cluster; get = cluster.client().get; {steps}"
+    report = search(suite, "--redis-fault-kinds=dead,kill,restart,reshard,lost_request")
+    assert (report["rules"], report["tried"]) == ([], 1)
+    assert list(report["left_out"]) == ["because their test injects its own faults"]
+
+
+def test_the_end_of_a_with_block_is_not_a_fault(search):
+    suite = """
+    def test_it():
+        from pyredis_cluster import Server
+        with Server() as server:
+            server.client().get("key")
+    """
+    report = search(suite, "--redis-fault-kinds=restart")
+    assert (report["tried"], report["left_out"]) == (1, {})
+
+
+def test_controlling_a_node_that_the_fault_has_killed_is_not_a_bug(search):
     suite = """
     def test_it(redis_cluster):
-        redis_cluster.client().set("key", "value")
-        redis_cluster.node_for("key").kill()
-        redis_cluster.clock.advance(seconds=30)
-        redis_cluster.wait_ready(1)
+        redis_cluster.client().get("key")
+        for node in redis_cluster.nodes:
+            node.faults.drop_connections()
     """
-    report = search(suite, "--redis-fault-kinds=dead,frozen,reshard")
-    assert (report["rules"], report["tried"]) == ([], 1)
-    assert list(report["left_out"]) == ["because their test changes the topology itself"]
+    report = search(suite, "--redis-fault-kinds=dead")
+    assert (report["rules"], list(report["not_reached"])) == ([], ["the test controls a node that is down"])
 
 
 def test_a_watch_loop_that_commits_twice_is_explained(search):
