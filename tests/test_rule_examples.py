@@ -76,7 +76,7 @@ def _no_other_plugins(monkeypatch):
 def test_bad(pytester, entry):
     reported, _ = rules_for(pytester, entry.example, entry.example.bad)
     assert reported
-    assert entry.level == "dismissed" or entry.name in reported
+    assert entry.level == "dismissed" or reported == {entry.name}
 
 
 def test_good(pytester, entry):

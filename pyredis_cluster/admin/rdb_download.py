@@ -91,7 +91,7 @@ class _Stream:
         while True:
             while b"\n" not in self._buffer:
                 if len(self._buffer) > _LINE_LIMIT:
-                    raise self._lost("what it sends is no reply")
+                    raise self._lost("it sent an invalid reply")
                 self._buffer += self._receive()
             line, _, self._buffer = self._buffer.partition(b"\n")
             line = line.rstrip(b"\r")

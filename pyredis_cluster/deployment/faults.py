@@ -327,5 +327,5 @@ def _check_probability(probability: float) -> None:
 def _address(text: str) -> Address:
     host, _, port = text.rpartition(":")
     if not port.isdecimal():
-        raise ValueError(f"{text!r} is no address, host:port")
+        raise ValueError(f"{text!r} is not a host:port address")
     return host, int(port)

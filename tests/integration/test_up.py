@@ -28,9 +28,9 @@ The cluster is ready: 3 primaries, all slots.
   127.0.0.1:{1}   5461-10922    –
   127.0.0.1:{2}   10923-16383   –
 
-  {client:<12}{client} -c -h 127.0.0.1 -p {0}
-  redis-py    RedisCluster("127.0.0.1", {0})
-  look        pyredis-cluster status 127.0.0.1:{0} --watch
+  {client:<14}{client} -c -h 127.0.0.1 -p {0}
+  redis-py      RedisCluster("127.0.0.1", {0})
+  status        pyredis-cluster status 127.0.0.1:{0} --watch
 
 Data is not saved. Use --dir DIRECTORY to keep it.
 Ctrl-C ends it.

@@ -119,7 +119,9 @@ def test_a_second_signal_ends_nodes_that_cannot_save(
             client.call("SET", "k", "v")
             shutil.rmtree(tmp_path / "kept")
             process.signal(signal.SIGINT)
-            process.wait_for("cannot save its data, so it keeps running. Press Ctrl-C again")
+            process.wait_for(
+                "cannot save its data, so it keeps running. Press Ctrl-C again to stop without saving."
+            )
             process.wait_for("No such file or directory")
             assert client.call("GET", "k") == b"$1\r\nv\r\n"
         assert end(process, signal.SIGTERM) == 1

@@ -166,7 +166,7 @@ def table(
     shows_pids = len({report.pid for report in reports}) > 1
     parts = [_headline(options), "", *_table(options, reports, shows_pids=shows_pids), ""]
     parts += _connecting(options, reports, _login(reports))
-    parts += ["", f"  {'page':<12}{web}"] if web else []
+    parts += ["", f"  {'page':<14}{web}"] if web else []
     parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 
@@ -265,7 +265,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
             (client, f"{client} -c {cli} {port}{cli_login}"),
             *tls_row,
             ("redis-py", f'RedisCluster("{host}", {port}{py_login})'),
-            ("look", f"pyredis-cluster status {host}:{port} --watch{status_login}"),
+            ("status", f"pyredis-cluster status {host}:{port} --watch{status_login}"),
         ]
     elif shape.standalone:
         rows = [
@@ -287,7 +287,7 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
                 f'Sentinel([("{host}", {sentinel_port})]{py_sentinel}).master_for("{MASTER_NAME}"{py_login})',
             ),
         ]
-    return [f"  {name:<12}{text}" for name, text in rows]
+    return [f"  {name:<14}{text}" for name, text in rows]
 
 
 def _for_shell(word: str) -> str:

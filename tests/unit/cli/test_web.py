@@ -198,7 +198,7 @@ async def test_bad_requests_are_refused_with_their_cause() -> None:
                 ({"action": "pause", "node": a}, None),
             ):
                 assert await page.ask("act", **fields) == refusal
-            assert (await page.ask("act", action="kill", node=b)).startswith("One server must keep")
+            assert (await page.ask("act", action="kill", node=b)).startswith("One server must keep running")
             assert (await page.ask("speed", speed=1000)).startswith("The speed of the clock is one of")
             assert (await page.ask("console", node="127.0.0.1:1", line="PING")).startswith("There is no node")
 
@@ -261,7 +261,9 @@ async def test_the_clock_stops_and_runs_faster() -> None:
 async def test_faults_are_not_sent_to_sentinels() -> None:
     async with SentinelGroup(replicas=0, config=CONFIG) as group, opened(watched_nodes_of(group)) as page:
         primary, sentinel = group.primary, group.sentinels[0]
-        assert (await page.ask("act", action="kill", node=primary.address)).startswith("One server must keep")
+        assert (await page.ask("act", action="kill", node=primary.address)).startswith(
+            "One server must keep running"
+        )
         assert await page.ask("act", action="kill", node=sentinel.address) is None
         assert not sentinel.is_up
 

@@ -346,7 +346,8 @@ def test_a_test_that_cannot_be_repeated_is_told_so(redis_server):
 
 
 def test_it_is_a_failure_if_no_fault_applies(redis_server):
-    assert "None of these" in report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
+    report = report_of(redis_server, lambda: redis_server.client().get("a"), "reshard")
+    assert "None of these faults applies to any request: reshard." in report
 
 
 @pytest.mark.slow

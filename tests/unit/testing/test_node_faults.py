@@ -20,9 +20,15 @@ from pyredis_cluster.deployment.faults import NodeFaults
         (lambda faults: faults.error("BUSY", commands="config|gte"), r"no command 'config\|gte'"),
         (lambda faults: faults.error("BUSY", times=0), "times 0"),
         (lambda faults: faults.cut(probability=1.5), "probability 1.5"),
-        (lambda faults: faults.moved("elsewhere"), "'elsewhere' is no address"),
-        (lambda faults: faults.wire(wires=["clients"], latency_ms=1), "no wire 'clients'; choose from bus"),
-        (lambda faults: faults.wire(peer="127.0.0.1", latency_ms=1), "'127.0.0.1' is no address"),
+        (lambda faults: faults.moved("elsewhere"), "'elsewhere' is not a host:port address"),
+        (
+            lambda faults: faults.wire(wires=["clients"], latency_ms=1),
+            "no wire 'clients'; choose from bus, client",
+        ),
+        (
+            lambda faults: faults.wire(peer="127.0.0.1", latency_ms=1),
+            "'127.0.0.1' is not a host:port address",
+        ),
         (lambda faults: faults.wire(drop_probability=2), "probability 2"),
         (lambda faults: faults.wire(latency_ms=-1), "latency_ms -1: it cannot be negative"),
         (lambda faults: faults.hold_replication(seconds=-1), "latency_ms -1000"),

@@ -223,7 +223,7 @@ def _read_vector(fields: Fields) -> VectorOptions:
 def _numbered(choices: Iterable[_T], fields: Fields) -> _T:
     listed, number = list(choices), fields.number()
     if number >= len(listed):
-        raise ValueError(f"{number} is no known language, type or metric")
+        raise ValueError(f"{number} is not a known language, type or metric")
     return listed[number]
 
 
