@@ -208,7 +208,8 @@ class _WeightsCommand(click.Command):
     _WEIGHT,
     multiple=True,
     metavar="ID=W ...",
-    help="Weight of a master, 1 by default. You can abbreviate the node ID.",
+    help="Give a master a share of the slots proportional to the weight W (default: 1). You can abbreviate"
+    " the node ID.",
 )
 @click.option("--cluster-use-empty-masters", is_flag=True, help="Also give slots to masters that have none.")
 @click.option(
@@ -217,7 +218,7 @@ class _WeightsCommand(click.Command):
     default=2.0,
     show_default=True,
     metavar="PERCENT",
-    help="Rebalance only if a master's slot count is off by more than this percentage.",
+    help="Rebalance only if a master's slot count differs from its target by more than this percentage.",
 )
 @click.option("--cluster-simulate", is_flag=True, help="Show the plan without moving any slots.")
 @click.option("--verbose", is_flag=True, help="Show how many slots each master should gain or lose.")

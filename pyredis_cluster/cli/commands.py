@@ -53,8 +53,8 @@ class _KeepsWords(click.Command):
 @click.option(
     "--web",
     is_flag=True,
-    help="Serve a web page for monitoring and controlling the cluster. Also enables FAULT, the command for"
-    " injecting faults.",
+    help="Serve a web page for monitoring and controlling the cluster. Also enables FAULT, an extra Redis"
+    " command that injects faults.",
 )
 @click.option(
     "--detach",
@@ -130,7 +130,7 @@ def down(name: str) -> int:
     """Stop a cluster that was started with `up --detach`.
 
     Without NAME, stops the cluster that was started from the current directory. If you started it with
-    --dir, its data is saved first. The exit code is 0 even if no cluster is running.
+    `up --dir`, its data is saved first. The exit code is 0 even if no cluster is running.
     """
     from pyredis_cluster.cli.up import detaching
 
@@ -202,7 +202,12 @@ def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, 
     metavar="SECONDS",
     help="Refresh interval for --watch and --web.",
 )
-@click.option("--json", "is_json", is_flag=True, help="Print JSON, one line for each update.")
+@click.option(
+    "--json",
+    "is_json",
+    is_flag=True,
+    help="Print the status as one line of JSON. With --watch, print a new line for each update.",
+)
 @password_option
 @user_option
 @askpass_option

@@ -23,14 +23,15 @@ _OPTIONS: Final = (
         "--cluster-check",
         is_flag=True,
         help="Report the requests that would fail or behave differently on a cluster. The exit code is 1 if"
-        " any errors are found.",
+        " the report contains an error (not just warnings).",
     ),
     click.option(
         "--check-for",
         multiple=True,
         metavar="NAME|FILE",
-        help="Report the requests that a managed service would reject. Accepts the same names as --hosted."
-        " With this option, `run` defaults to a standalone server instead of a cluster.",
+        help="Report the requests that a managed service would reject. Pass a service name or a .toml file,"
+        " as for --hosted. With this option, `run` defaults to a standalone server instead of a"
+        " cluster.",
     ),
     click.option(
         "--cluster-check-json",
@@ -49,7 +50,7 @@ _OPTIONS: Final = (
         "--find-bugs",
         is_flag=True,
         help="Rerun your command while injecting faults, and report any bugs found. The exit code is 1 if"
-        " any errors are found.",
+        " the report contains an error (not just warnings).",
     ),
     click.option(
         "--fail-on",
@@ -63,7 +64,7 @@ _OPTIONS: Final = (
         metavar="FILE",
         help="File that lists known findings. Only new findings fail the run.",
     ),
-    click.option("--baseline-update", is_flag=True, help="Add this run's findings to the baseline."),
+    click.option("--baseline-update", is_flag=True, help="Add this run's findings to the baseline file."),
     click.option(
         "--faults",
         is_flag=True,
@@ -80,8 +81,9 @@ _OPTIONS: Final = (
         metavar="KIND,...",
         help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
         " failover, reshard and stale_read. You can also choose restart, outage, dead, frozen,"
-        " black_hole, late_reply, readonly, expiry, race, reordered or `all`. --find-bugs also supports"
-        " app_crash. With --find-bugs, the default is all faults except lost_write and stale_read.",
+        " black_hole, late_reply, readonly, expiry, race, reordered or `all` (see"
+        " docs/reference/fault-runs.md for what each does). --find-bugs also supports app_crash. With"
+        " --find-bugs, the default is all faults except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
@@ -99,8 +101,8 @@ _OPTIONS: Final = (
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="How long the `outage` fault keeps the servers down. Also sets the delay for the `late_reply`"
-        " fault, capped at 6 seconds.  [default: 10]",
+        help="How long the `outage` fault keeps the servers down. The `late_reply` fault delays a reply by"
+        " the same time, but by no more than 6 seconds.  [default: 10]",
     ),
     click.option(
         "--fault-timeout",
@@ -113,14 +115,15 @@ _OPTIONS: Final = (
         "--fault-jobs",
         type=click.IntRange(1, 64),
         metavar="RUNS",
-        help="Number of parallel runs. Each run gets its own nodes.  [default: 1]",
+        help="Number of copies of your command to run at once. Each copy gets its own nodes.  [default: 1]",
     ),
     click.option(
         "--fault-allow-exit",
         type=int,
         multiple=True,
         metavar="CODE",
-        help="Allow the command to exit with this code when a fault is injected. Can be repeated.",
+        help="Do not report a failure if your command exits with this code after an injected fault. Can be"
+        " repeated.",
     ),
     click.option(
         "--fault-at",

@@ -69,8 +69,8 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             flag_value="keep",
             help="Expose a single fixed endpoint on the port given by --port, as managed services do. It"
             " forwards connections to the current primary, or to any node of a cluster. The nodes then"
-            " use consecutive ports, starting at PORT + 1. Pass `close` to drop existing connections"
-            " after a failover.",
+            " use consecutive ports, starting at PORT + 1. After a failover, `keep` leaves existing"
+            " connections on the old primary, and `close` drops them.",
         ),
         click.option(
             "--hosted",

@@ -26,8 +26,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--redis-cluster-check",
         action="store_true",
-        help="report the requests that would fail or behave differently on a cluster. The run fails if any"
-        " errors are found",
+        help="report the requests that would fail or behave differently on a cluster. The run fails if the"
+        " report contains an error (not just warnings)",
     )
     group.addoption(
         "--redis-cluster-check-json",
@@ -41,13 +41,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="report the requests that a managed service would reject. NAME is elasticache,"
         " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss or memorystore,"
         " optionally followed by @VERSION. FILE is a .toml file that describes the service. The run"
-        " fails if any errors are found",
+        " fails if the report contains an error (not just warnings)",
     )
     group.addoption(
         "--redis-find-bugs",
         action="store_true",
-        help="rerun the tests with injected faults, and report any bugs. The run fails if any errors are"
-        " found",
+        help="rerun the tests with injected faults, and report any bugs. The run fails if the report"
+        " contains an error (not just warnings)",
     )
     group.addoption(
         "--redis-find-bugs-json", metavar="PATH", help="search for bugs, and write the report as JSON"
@@ -65,7 +65,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="file that lists known findings. Only new findings fail the run",
     )
     group.addoption(
-        "--redis-baseline-update", action="store_true", help="add this run's findings to the baseline"
+        "--redis-baseline-update", action="store_true", help="add this run's findings to the baseline file"
     )
     group.addoption(
         "--redis-faults",
@@ -78,9 +78,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="kinds of faults to inject. A test can override this list with the redis_faults marker. With"
         " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
         " and stale_read. You can also choose restart, outage, dead, frozen, black_hole, late_reply,"
-        " readonly, expiry, race, reordered or `all`. --redis-find-bugs also supports concurrent_call"
-        " and app_crash. With --redis-find-bugs, the default is all faults except lost_write and"
-        " stale_read",
+        " readonly, expiry, race, reordered or `all` (see docs/reference/fault-runs.md for what each"
+        " does). --redis-find-bugs also supports concurrent_call and app_crash. With --redis-find-bugs,"
+        " the default is all faults except lost_write and stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
@@ -100,8 +100,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="how long the `outage` fault keeps the servers down (default: 10). Also sets the delay for the"
-        " `late_reply` fault, capped at 6 seconds",
+        help="how long the `outage` fault keeps the servers down (default: 10). The `late_reply` fault"
+        " delays a reply by the same time, but by no more than 6 seconds",
     )
     group.addoption(
         "--redis-fault-timeout",
