@@ -110,7 +110,8 @@ class Search(Engine[Case]):
         if step.point.fault is Fault.APP_CRASH:
             return crash_at(step.point, normal).run
         run = await execute(Trial(step.test, step.point, self.limit_s(step.test, step), normal=normal))
-        if run.failure is not None and run.failure.headline.startswith(node_errors.__name__):
+        is_from_fixture = run.failure is not None and run.failure.headline.startswith(node_errors.__name__)
+        if is_from_fixture and step.point.fault in OF_NODES:
             return replace(run, hit=None, failure=None, obstacle="the test controls a node that is down")
         return run
 
