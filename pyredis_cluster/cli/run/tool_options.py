@@ -29,9 +29,9 @@ _OPTIONS: Final = (
         "--check-for",
         multiple=True,
         metavar="NAME|FILE",
-        help="Report the requests that a managed service would reject. Pass a service name or a .toml file,"
-        " as for --hosted. With this option, `run` defaults to a standalone server instead of a"
-        " cluster.",
+        help="Report the requests that a managed service would reject. Pass one of the service names listed"
+        " under --hosted, or a .toml file that describes the service. With this option, `run` defaults"
+        " to a standalone server instead of a cluster.",
     ),
     click.option(
         "--cluster-check-json",

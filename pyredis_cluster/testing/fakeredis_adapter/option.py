@@ -19,8 +19,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.getgroup("redis", "Redis servers of pyredis-cluster").addoption(
         "--redis-replace-fakeredis",
         action="store_true",
-        help="replace fakeredis with real clients that connect to pyredis-cluster, so that tools such as"
-        " --redis-find-bugs can see the requests",
+        help="replace fakeredis clients with redis-py clients connected to pyredis-cluster, so that options"
+        " such as --redis-find-bugs work with your fakeredis tests",
     )
 
 
