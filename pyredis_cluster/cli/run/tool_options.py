@@ -30,8 +30,8 @@ _OPTIONS: Final = (
         multiple=True,
         metavar="NAME|FILE",
         help="Report the requests that a managed service would reject. Pass one of the service names listed"
-        " under --hosted, or a .toml file that describes the service. With this option, `run` defaults"
-        " to a standalone server instead of a cluster.",
+        " under --hosted, or a .toml file that describes the service. With this option, the default is"
+        " a standalone server instead of a cluster.",
     ),
     click.option(
         "--cluster-check-json",
@@ -82,8 +82,9 @@ _OPTIONS: Final = (
         help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
         " failover, reshard and stale_read. You can also choose restart, outage, dead, frozen,"
         " black_hole, late_reply, readonly, expiry, race, reordered or `all` (see"
-        " docs/reference/fault-runs.md for what each does). --find-bugs also supports app_crash. With"
-        " --find-bugs, the default is all faults except lost_write and stale_read.",
+        " docs/reference/fault-runs.md for what each does). One more fault, app_crash, is available"
+        " only with --find-bugs. With --find-bugs, the default is all faults except lost_write and"
+        " stale_read.",
     ),
     click.option(
         "--fault-budget",
@@ -101,8 +102,8 @@ _OPTIONS: Final = (
         "--fault-outage",
         type=click.FloatRange(0, 3600, min_open=True),
         metavar="SECONDS",
-        help="How long the `outage` fault keeps the servers down. The `late_reply` fault delays a reply by"
-        " the same time, but by no more than 6 seconds.  [default: 10]",
+        help="How long the `outage` fault keeps the servers down. Also sets how long the `late_reply` fault"
+        " delays a reply, up to a maximum of 6 seconds.  [default: 10]",
     ),
     click.option(
         "--fault-timeout",

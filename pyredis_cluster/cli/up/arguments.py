@@ -69,7 +69,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             flag_value="keep",
             help="Expose a single fixed endpoint on the port given by --port, as managed services do. In"
             " cluster mode, it forwards connections to any running node. Otherwise, it forwards them to"
-            " the current primary. The nodes then use consecutive ports, starting at PORT + 1. After a"
+            " the current primary. Because the endpoint uses PORT, the nodes start at PORT + 1. After a"
             " failover, `keep` leaves existing connections on the old primary, and `close` drops them.",
         ),
         click.option(

@@ -56,8 +56,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fail-on",
         choices=("error", "warning"),
         metavar="error|warning",
-        help="with --redis-find-bugs, fail the run on findings of this severity or higher. Defaults to"
-        " `warning` if you pass --redis-fault-kinds, and to `error` otherwise",
+        help="with --redis-find-bugs, fail the run on findings of this severity or higher. The default is"
+        " `error`, or `warning` if you select faults with --redis-fault-kinds",
     )
     group.addoption(
         "--redis-baseline",
@@ -79,8 +79,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
         " and stale_read. You can also choose restart, outage, dead, frozen, black_hole, late_reply,"
         " readonly, expiry, race, reordered or `all` (see docs/reference/fault-runs.md for what each"
-        " does). --redis-find-bugs also supports concurrent_call and app_crash. With --redis-find-bugs,"
-        " the default is all faults except lost_write and stale_read",
+        " does). Two more faults, concurrent_call and app_crash, are available only with"
+        " --redis-find-bugs. With --redis-find-bugs, the default is all faults except lost_write and"
+        " stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
@@ -100,8 +101,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--redis-fault-outage",
         type=float,
         metavar="SECONDS",
-        help="how long the `outage` fault keeps the servers down (default: 10). The `late_reply` fault"
-        " delays a reply by the same time, but by no more than 6 seconds",
+        help="how long the `outage` fault keeps the servers down (default: 10). Also sets how long the"
+        " `late_reply` fault delays a reply, up to a maximum of 6 seconds",
     )
     group.addoption(
         "--redis-fault-timeout",
