@@ -80,10 +80,10 @@ _OPTIONS: Final = (
         "--fault-kinds",
         metavar="KIND,...",
         help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
-        " failover, reshard and stale_read. You can also choose restart, outage, dead, frozen,"
-        " black_hole, late_reply, readonly, expiry, race, reordered or `all` (see"
-        " docs/reference/fault-runs.md for what each does). One more fault, app_crash, is available"
-        " only with --find-bugs. With --find-bugs, the default is all faults except lost_write and"
+        " failover, reshard and stale_read. The other kinds are restart, outage, dead, frozen,"
+        " black_hole, late_reply, readonly, expiry, race and reordered; docs/reference/fault-runs.md"
+        " describes them. Pass `all` to select every kind. One more fault, app_crash, is available only"
+        " with --find-bugs. With --find-bugs, the default is all faults except lost_write and"
         " stale_read.",
     ),
     click.option(

@@ -77,9 +77,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="KIND,...",
         help="kinds of faults to inject. A test can override this list with the redis_faults marker. With"
         " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
-        " and stale_read. You can also choose restart, outage, dead, frozen, black_hole, late_reply,"
-        " readonly, expiry, race, reordered or `all` (see docs/reference/fault-runs.md for what each"
-        " does). Two more faults, concurrent_call and app_crash, are available only with"
+        " and stale_read. The other kinds are restart, outage, dead, frozen, black_hole, late_reply,"
+        " readonly, expiry, race and reordered; docs/reference/fault-runs.md describes them. Pass `all`"
+        " to select every kind. Two more faults, concurrent_call and app_crash, are available only with"
         " --redis-find-bugs. With --redis-find-bugs, the default is all faults except lost_write and"
         " stale_read",
     )
