@@ -43,13 +43,13 @@ def test_a_cluster_with_a_password_on_the_address_of_a_file(tmp_path: Path) -> N
             f"Not taken from {conf}, as each node has its own value: dir, pidfile, port.\n" in process.text()
         )
         rows = dict(line.split(None, 1) for line in process.text().split("\n\n")[2].splitlines())
-        assert " 127.0.0.2:" in rows["look"]
-        look = (
-            rows["look"]
+        assert " 127.0.0.2:" in rows["status"]
+        status = (
+            rows["status"]
             .replace("pyredis-cluster", f"{sys.executable} -m pyredis_cluster")
             .replace(" --watch", "")
         )
-        assert shell(look).startswith("cluster ok")
+        assert shell(status).startswith("cluster ok")
         assert shell(f"{rows['pyredis-cli']} set k v") == "OK\n"
         client = eval(rows["redis-py"], {"RedisCluster": redis.RedisCluster})
         assert client.ping()
@@ -82,10 +82,10 @@ def test_the_default_user_is_off(tmp_path: Path, kind: tuple[str, ...]) -> None:
         client = eval(rows["redis-py"], {"RedisCluster": redis.RedisCluster, "Sentinel": Sentinel})
         assert client.acl_whoami() == "o'neil"
         client.close()
-        if "look" in rows:
+        if "status" in rows:
             command = f"{sys.executable} -m pyredis_cluster"
-            look = rows["look"].replace("pyredis-cluster", command, 1).replace(" --watch", "")
-            assert shell(look).startswith("cluster ok")
+            status = rows["status"].replace("pyredis-cluster", command, 1).replace(" --watch", "")
+            assert shell(status).startswith("cluster ok")
 
 
 @pytest.mark.parametrize("kind", [(), ("--processes",), ("--sentinels", "1")])
@@ -113,8 +113,8 @@ def test_tls(tmp_path: Path, kind: tuple[str, ...]) -> None:
             client = eval(rows["redis-py"], names)
             assert client.get("k") in (b"v", None)
             client.close()
-            if "look" in rows:
+            if "status" in rows:
                 command = f"{sys.executable} -m pyredis_cluster"
-                look = rows["look"].replace("pyredis-cluster", command, 1).replace(" --watch", "")
-                assert shell(look).startswith("cluster ok")
+                status = rows["status"].replace("pyredis-cluster", command, 1).replace(" --watch", "")
+                assert shell(status).startswith("cluster ok")
         options = tuple(word for word in options if word != "--tls")
