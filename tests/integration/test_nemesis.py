@@ -24,7 +24,7 @@ DURATION_S = float(os.environ.get("PYREDIS_TEST_CHAOS_S", "30"))
 
 def test_what_was_acknowledged_is_lost_to_failovers_alone() -> None:
     report = live(our_program(), SEED, DURATION_S)
-    assert not report.verdict.unexplained, f"{report}\n{report.verdict.unexplained}"
+    assert not report.verdict.unexplained, f"{report}\n{report.verdict.unexplained}\n{report.story}"
     assert report.writes > 50 * DURATION_S
     assert report.moves > DURATION_S / 5
     # There can be fewer failovers than faults: a primary that returns quickly is not replaced.
