@@ -56,7 +56,7 @@ def test_skipped_points_do_not_use_the_budget(search):
 )
 def test_the_nodes_of_a_test_with_its_own_fault_are_left_alone(search, steps):
     suite = f"def test_it(redis_cluster): cluster = redis_cluster; get = cluster.client().get; {steps}"
-    report = search(suite, "--redis-fault-kinds=dead,kill,restart,reshard,lost_request")
+    report = search(suite, "--redis-fault-kinds=dead,frozen,kill,restart,reshard,lost_request")
     assert (report["rules"], report["tried"]) == ([], 1)
     assert list(report["left_out"]) == ["because their test injects its own faults"]
 
