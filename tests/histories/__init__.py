@@ -1,0 +1,1 @@
+"""Plays seeded histories on two real deployments and on ours, and compares them after each step."""
