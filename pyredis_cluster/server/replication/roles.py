@@ -45,6 +45,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         """
         state.replication_roles = self
         server.append_only.on_synced.append(self._disk_synced)
+        server.replicas.on_acknowledged.append(self._check_failover_soon)
         server.persistence.on_history = self._history_loaded
         server.cron.every(_TICK_MS, self._tick)
         server.cron.every(_FAILOVER_TICK_MS, self._tick_in_failover)
@@ -222,6 +223,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         self._state.pauses.pause(None, all_commands=False, purpose=PausePurpose.FAILOVER)
         if self._state.maintenance is not None:
             self._state.maintenance.starting(b"FAILING_OVER")
+        self._check_failover_soon()
 
     def abort_failover(self, reason: str) -> None:
         failover = self._failover
@@ -245,13 +247,18 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         if self._state.maintenance is not None:
             self._state.maintenance.completed(b"FAILED_OVER")
 
-    def _check_failover(self, now_ms: int) -> None:
+    def _check_failover_soon(self) -> None:
+        """Look for a replica with all data after the requests of this turn, before any more are read."""
+        if self._failover.state is FailoverState.WAITING:
+            self._server.loop.call_soon(self._server.work, self._check_failover)
+
+    def _check_failover(self) -> None:
         failover, state = self._failover, self._state
-        if failover.state is not FailoverState.WAITING:
+        if failover.state is not FailoverState.WAITING or self._server.is_frozen:
             return
         state.deliver_effects()
         try:
-            line = failover.choose(state.replicas or (), state.replication.offset, now_ms)
+            line = failover.choose(state.replicas or (), state.replication.offset, state.now_ms)
         except FailoverTimeoutError:
             self.abort_failover("Replica never caught up before timeout")
             return
@@ -280,7 +287,7 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         self._side.down_since_s = _after_skip_s(self._side.down_since_s, duration_ms, now_ms)
 
     def _tick(self, now_ms: int) -> None:
-        self._check_failover(now_ms)
+        self._check_failover()
         side = self._side
         side.tick(now_ms // 1000, self._config.integer("repl-timeout"))
         if side.is_up and side.position is not None:

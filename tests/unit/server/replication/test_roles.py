@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from tests.support.virtual import World, run, until
 from tests.support.virtual_primary import ADDRESS, REPLID, Primary, following, info, rdb
 
@@ -217,7 +219,7 @@ def test_to_a_replica_and_back() -> None:
         await until(lambda: second.replication_roles.is_link_up)
         writer = await world.peer(first)
         assert await one.call("FAILOVER", "TO", "10.0.0.2", 6379) == b"+OK\r\n"
-        assert (await info(one))["master_failover_state"] == "waiting-for-sync"
+        assert (await info(one))["master_failover_state"] == "failover-in-progress"
         writer.send("SET", "late", "1")
         await until(lambda: second.replication_roles.primary is None)
         await until(lambda: first.replication_roles.is_link_up)
@@ -230,6 +232,27 @@ def test_to_a_replica_and_back() -> None:
         assert await two.call("FAILOVER") == b"+OK\r\n"
         await until(lambda: second.replication_roles.is_link_up)
         assert first.replication_roles.primary is None
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("is_behind", [False, True])
+def test_failover_begins_as_soon_as_a_replica_has_all_data(is_behind: bool) -> None:
+    async def scenario(world: World) -> None:
+        server, client, replica = await world.pair()
+        await replica.full_sync()
+        server.pause_cron(True)
+        if is_behind:
+            await client.call("SET", "k", "v")
+        client.transport.write(b"FAILOVER\r\nROLE\r\n")
+        assert await client.frame() == b"+OK\r\n"
+        assert b"master" in await client.frame()
+        if is_behind:
+            assert b"master" in await client.call("ROLE")
+            await replica.stream(("SELECT", 0), ("SET", "k", "v"))
+            replica.acknowledge()
+            await asyncio.sleep(0.01)
+        assert b"slave" in await client.call("ROLE")
 
     run(scenario)
 
