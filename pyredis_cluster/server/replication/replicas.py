@@ -276,9 +276,11 @@ class Replicas(interface.Replicas):
             self.send_request_for_acknowledgements()
 
     def send_request_for_acknowledgements(self) -> None:
-        """Send REPLCONF GETACK in the stream, which replicas answer with their offset."""
-        if self._outputs:
-            self._stream.feed_own(b"REPLCONF", b"GETACK", b"*")
+        """Send REPLCONF GETACK in the stream, which replicas answer with their offset.
+
+        As in Redis, this advances the offset even if no replica is connected.
+        """
+        self._stream.feed_own(b"REPLCONF", b"GETACK", b"*")
 
     def clock_moved(self, now_ms: int, skipped_ms: int) -> None:
         """Extend the timeout of each replica by a time in which no server ran."""

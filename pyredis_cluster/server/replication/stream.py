@@ -86,9 +86,7 @@ class ReplicationStream:
         if is_replica(self._state):
             return
         if replication.backlog is None:
-            # Without a backlog, the offset counts commands instead of bytes. It is still needed, because it
-            # shows which changes of the AOF are on disk.
-            replication.offset += batch.command_count
+            self._count_without_backlog(batch.command_count)
             return
         self.feed(batch.selecting(self._selected, batch.wire()))
         self._selected = batch.last_database
@@ -104,7 +102,12 @@ class ReplicationStream:
         if self._state.replication.backlog is not None:
             self.feed(encode_requests([list(request)]))
         else:
-            self._state.replication.offset += 1
+            self._count_without_backlog(1)
+
+    def _count_without_backlog(self, commands: int) -> None:
+        """Advance the offset by commands instead of bytes. WAITAOF needs it to tell what is on disk."""
+        if self._state.version >= (7, 2):
+            self._state.replication.offset += commands
 
     def feed(self, data: bytes) -> None:
         """Append `data` to the stream and the backlog, and send it to the replicas."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import errno
 
+import pytest
+
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 from tests.support.virtual import World, run, until
 
@@ -663,7 +665,7 @@ class TestWait:
                     assert await client.call("WAITAOF", 1, 0, 3000) == b"*2\r\n:1\r\n:0\r\n"
                 shown = fields(await client.call("INFO", "replication"))
                 assert shown["repl_backlog_active"] == "0"
-                assert shown["master_repl_offset"] == "3", "commands are counted"
+                assert shown["master_repl_offset"] == "6", "each SET and each GETACK is counted"
                 client.send("SET", "k", "last")
                 client.send("WAITAOF", 1, 1, 0)
                 assert await client.frame() == b"+OK\r\n"
@@ -758,3 +760,18 @@ class TestShutdown:
             assert server.stopped.is_set()
 
         run(scenario)
+
+
+@pytest.mark.parametrize(
+    ("version", "has_backlog", "offset"), [("7.0", True, 37), ("7.0", False, 0), ("7.2", False, 1)]
+)
+def test_wait_advances_the_offset_without_replicas(version: str, has_backlog: bool, offset: int) -> None:
+    async def scenario(world: World) -> None:
+        server, client, replica = await world.pair(redis_version=version)
+        if has_backlog:
+            await replica.full_sync()
+            await client.call("CLIENT", "KILL", "TYPE", "replica")
+        assert await client.call("WAIT", 1, 100) == b":0\r\n"
+        assert server.state.replication.offset == offset
+
+    run(scenario)
