@@ -197,6 +197,12 @@ def _check_and_call(session: Session, argv: list[bytes]) -> Reply:
     return call(session, entry, argv)
 
 
+def is_paused(session: Session, argv: list[bytes]) -> bool:
+    """Whether a pause holds back a request of the primary."""
+    entry = session.server.table.find_declared(argv)
+    return entry is not None and session.server.pauses.holds(_flags_of(session, entry, argv))
+
+
 def _postpone(session: Session, argv: list[bytes]) -> Reply:
     session.server.pauses.postpone(session)
     session.pending.appendleft(argv)

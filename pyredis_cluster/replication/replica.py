@@ -65,6 +65,8 @@ class Position:
     replid: str
     offset: int
     database: int = 0
+    is_paused: bool = False
+    """Whether a pause holds back the next command. If the link ends now, Redis forgets the position."""
 
 
 _OF_TRANSFER: Final = (Prepare, Announce, Store, Load)
@@ -484,10 +486,13 @@ class ReplicaSide:
         self._give_up()
 
     def _lose_stream(self, now_s: int) -> None:
-        """If the link was up, end the stream. `position` is kept, so that a partial sync is possible."""
+        """If the link was up, end the stream. `position` is kept for a partial sync, unless it is paused."""
         if self.state is LinkState.CONNECTED:
             self._log("Connection with master lost.")
-            self._log("Caching the disconnected master state.")
+            if self.position is not None and self.position.is_paused:
+                self.position = None
+            else:
+                self._log("Caching the disconnected master state.")
             self._end_stream(now_s)
 
     def _end_stream(self, now_s: int) -> None:

@@ -73,6 +73,11 @@ class StreamParser:
         """Number of received bytes that wait for the rest of their request."""
         return len(self._held)
 
+    @property
+    def held(self) -> bytes:
+        """The received bytes that wait for the rest of their request."""
+        return bytes(self._held)
+
     def feed(self, data: bytes) -> tuple[list[Request], bytes]:
         """Process received bytes.
 

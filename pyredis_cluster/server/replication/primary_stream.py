@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol
 
+from pyredis_cluster.execution import gate
 from pyredis_cluster.execution.clients.gate_bits import GATE_MONITOR
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.execution.interfaces.connection import Connection
@@ -65,7 +66,7 @@ class PrimaryStream(Connection):
         """The data of an incomplete transaction at the end of the received stream."""
         self._unapplied_bytes = 0
         self._waiting: list[bytes] = []
-        """Data that was received while clients are paused."""
+        """The received data from the first request that a pause holds back."""
         self._acknowledgements_due = False
         self._disk_error_logged_ms = 0
         self.position = position
@@ -84,16 +85,31 @@ class PrimaryStream(Connection):
 
     def feed(self, data: bytes) -> None:
         """Apply received data. Raises ProtocolError, and unexpected exceptions of commands."""
-        pauses = self._state.pauses
-        if self._waiting or pauses.is_active:
-            # While clients are paused, the stream is not applied, as in Redis. But it is still read, so that
-            # the link does not time out.
+        if self._waiting:
+            # A paused stream is still read, so that the link does not time out.
             self._waiting.append(data)
-            pauses.postpone(self.session)
             return
         requests, wire = self._parser.feed(data)
+        if self._state.pauses.is_active:
+            requests, wire = self._hold_back(requests, wire)
         if wire and self._apply(requests, wire):
             self._count(requests, wire)
+        if self._waiting:
+            self.position.is_paused = True
+            self._state.pauses.postpone(self.session)
+
+    def _hold_back(self, requests: list[Request], wire: bytes) -> tuple[list[Request], bytes]:
+        """Let the stream wait from the first request to which a pause applies. Return the part before it."""
+        start = 0
+        for index, request in enumerate(requests):
+            if gate.is_paused(self.session, request):
+                self._waiting = [wire[start:], self._parser.held]
+                self._parser = StreamParser()
+                return requests[:index], wire[:start]
+            # Empty lines may come between requests.
+            encoded = encode_requests([request])
+            start = wire.index(encoded, start) + len(encoded)
+        return requests, wire
 
     def _apply(self, requests: list[Request], wire: bytes) -> bool:
         """Run requests of the stream. If a disk error forbids that, shut down the server and return False."""
@@ -221,7 +237,8 @@ class PrimaryStream(Connection):
 
     def resume(self) -> None:
         """Apply data that was received while clients were paused."""
-        if self._waiting and not self._state.pauses.is_active:
+        if self._waiting:
+            self.position.is_paused = False
             data = b"".join(self._waiting)
             self._waiting.clear()
             self._owner.stream_resumed(data)

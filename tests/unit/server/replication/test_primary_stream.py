@@ -187,6 +187,41 @@ def test_paused_clients_pause_the_primary_too() -> None:
     run(scenario)
 
 
+def test_a_pause_of_writes_holds_the_stream_from_its_first_write() -> None:
+    async def scenario(world: World) -> None:
+        _, primary, link, client = await following(world)
+        await client.call("CLIENT", "PAUSE", 60_000, "WRITE")
+        ping, write = encode(("PING",)), encode(("INCR", "n"))
+        link.transport.write(b"\n" + ping + write + ping + write[:5])
+        await link.acknowledges(1 + len(ping))
+        assert b"flags=Mb " in await client.call("CLIENT", "LIST", "TYPE", "master")
+        await client.call("CLIENT", "UNPAUSE")
+        link.transport.write(write[5:])
+        size = 1 + 2 * len(ping + write)
+        await link.acknowledges(size)
+        assert await client.call("GET", "n") == b"$1\r\n2\r\n"
+        link.cut()
+        assert await (await primary.accept()).until_psync() == [REPLID, str(size + 1)]
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(
+    ("command", "psync"), [("PING", [REPLID, "15"]), ("SET k v", ["?", "-1"]), ("PUBLISH c m", ["?", "-1"])]
+)
+def test_a_held_command_rules_out_a_partial_sync(command: str, psync: list[str]) -> None:
+    async def scenario(world: World) -> None:
+        _, primary, link, client = await following(world)
+        await client.call("CLIENT", "PAUSE", 60_000, "WRITE")
+        link.stream(tuple(command.split()))
+        await asyncio.sleep(0.1)
+        link.cut()
+        assert await (await primary.accept()).until_psync() == psync
+        assert (await info(client, "clients"))["blocked_clients"] == "0"
+
+    run(scenario)
+
+
 def test_frozen_server_reads_and_says_nothing() -> None:
     async def scenario(world: World) -> None:
         _, _, link, client = await following(world)
