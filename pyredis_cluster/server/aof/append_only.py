@@ -25,6 +25,7 @@ from pyredis_cluster.server.aof.stream import AofStream
 from pyredis_cluster.server.aof.write_timer import WriteTimer
 from pyredis_cluster.server.aof.writer import ALWAYS, AofWriter
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.replication.propagation import Batch
@@ -290,6 +291,20 @@ class AppendOnlyFile(AppendOnly):
         self._writer.close()
 
     # Turning the AOF on and off
+
+    def reuse_sync_file(self) -> None:
+        """Turn the AOF on with the RDB file of a full sync as its base, if version and directives allow."""
+        if (
+            has(self._state.version, "valkey-9.1.0")
+            and self.is_enabled
+            and self._mode is _Mode.OFF
+            and self._config.flag("aof-use-rdb-preamble")
+            and self._files.adopt_base(self._config.path("dbfilename"))
+        ):
+            self._rewriter.last_status_ok, self._rewriter.failures = True, 0
+            self._enter(_Mode.ON)
+            self._writer.forgive()
+            self._changed()
 
     def _switch(self) -> None:
         wanted = self.is_enabled

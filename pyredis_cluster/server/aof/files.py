@@ -7,6 +7,7 @@ Source: aofOpenIfNeededOnServerStart, openNewIncrAofForAppend, backgroundRewrite
 
 from __future__ import annotations
 
+import contextlib
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.server.aof.directory import AofDirectory, reason
@@ -158,6 +159,38 @@ class AofFiles:
             self.base_size = self.size
         directory.remove_history()
         return True
+
+    def adopt_base(self, path: str) -> bool:
+        """Replace all files by the RDB file at `path`, which is moved, and a new incremental file.
+
+        Return False for an error, which is logged.
+        """
+        directory, disk = self._directory, self._disk
+        if not directory.make():
+            return False
+        manifest = directory.manifest.copy()
+        name = manifest.new_base(directory.file_name, is_rdb=True).name
+        manifest.retire_increments(keep_last=False)
+        increment = manifest.new_increment(directory.file_name).name
+        try:
+            step = f"Error trying to rename the RDB file {path} into {directory.path(name)}"
+            disk.replace(path, directory.path(name))
+            step = f"Can't open the append-only file {increment}"
+            self._writer.open(disk.create(directory.path(increment)))
+        except OSError as error:
+            self._log.warning(f"{step}: {reason(error)}")
+        else:
+            if directory.persist(manifest):
+                self.base_size = self._other_size = directory.size(name)
+                directory.remove_history()
+                self._log.notice(f"Reused RDB file from primary sync as AOF base file: {name}")
+                return True
+            self._writer.close()
+        if directory.manifest is not manifest:
+            directory.remove(increment)
+            with contextlib.suppress(OSError):
+                disk.replace(directory.path(name), path)
+        return False
 
     def _name_increment(self, name: str) -> bool:
         """Rename the temporary incremental file to `name`. Return False for an error, which is logged."""

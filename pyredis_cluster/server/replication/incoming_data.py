@@ -46,6 +46,8 @@ class IncomingData:
         """The received data, if it is loaded while it arrives."""
         self._total_bytes = 0
         self._is_same_history = False
+        self.uses_file = False
+        """Whether the latest full sync stores the dataset in a file, which becomes `dbfilename`."""
         self._file: File | None = None
         self._temporary_name = ""
         self._unsynced_bytes = 0
@@ -66,8 +68,9 @@ class IncomingData:
         self._has_failed = False
         mode = server.config.text("repl-diskless-load")
         self._is_swapping = mode == "swapdb"
-        needs_file = mode == "disabled" or (mode == "on-empty-db" and server.state.keyspace.key_count())
-        if not needs_file:
+        has_keys = server.state.keyspace.key_count() > 0
+        self.uses_file = mode == "disabled" or (mode == "on-empty-db" and has_keys)
+        if not self.uses_file:
             self._arriving = ArrivingData(self._hold)
             return True
         # The run id makes the name unique, as several servers of this process may use the same directory.

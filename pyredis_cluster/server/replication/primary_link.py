@@ -269,8 +269,9 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             replicas.keep_backlog()
         if effect.is_full:
             self._log.notice("MASTER <-> REPLICA sync: Finished with success")
-            if state.append_only is not None:
-                state.append_only.restart()
+            if self._data.uses_file:
+                self._server.append_only.reuse_sync_file()
+            self._server.append_only.restart()
         if self._connection is None:  # the connection was closed while the data was loaded
             return
         if not self._session_id:
