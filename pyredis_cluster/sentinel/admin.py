@@ -17,6 +17,7 @@ from pyredis_cluster.sentinel.instance import (
     COORDINATED_FAILOVER,
     FAILOVER_IN_PROGRESS,
     FORCE_FAILOVER,
+    S_DOWN,
     Master,
 )
 from pyredis_cluster.sentinel.periods import Periods
@@ -26,6 +27,7 @@ from pyredis_cluster.sentinel.state import (
     BadInstanceError,
     SentinelState,
 )
+from pyredis_cluster.version import has
 
 _INVALID_QUORUM: Final = CommandError("ERR Invalid quorum")
 _INVALID_PORT: Final = CommandError("ERR Invalid port")
@@ -97,6 +99,10 @@ def fail_over(state: SentinelState, name: bytes, *, is_coordinated: bool = False
         raise CommandError("NOGOODSLAVE No suitable replica to promote")
     text = master.name.decode("utf-8", "replace")
     state.log("notice", f"Executing user requested FAILOVER of '{text}'")
+    if has(state.settings.version, "valkey-9.0.0"):
+        # Votes are only requested for a master that is down. If it is not, the next tick publishes -sdown.
+        master.flags |= S_DOWN
+        master.s_down_since_ms = state.now_ms
     failover.start(state, master)
     master.flags |= COORDINATED_FAILOVER if is_coordinated else FORCE_FAILOVER
     if is_coordinated:

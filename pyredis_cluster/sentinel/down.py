@@ -7,7 +7,6 @@ from typing import Final
 from pyredis_cluster.sentinel import links
 from pyredis_cluster.sentinel.events import emit
 from pyredis_cluster.sentinel.instance import (
-    COORDINATED_FAILOVER,
     MASTER_DOWN,
     MASTER_REBOOT,
     O_DOWN,
@@ -114,11 +113,7 @@ def ask_others(state: SentinelState, master: Master, *, at_once: bool = False) -
         if age_ms > _OPINIONS_KEPT * period_ms:
             sentinel.flags &= ~MASTER_DOWN
             sentinel.leader = None
-        if (
-            not master.flags & (S_DOWN | COORDINATED_FAILOVER)
-            or sentinel.link.is_disconnected
-            or (age_ms < period_ms and not at_once)
-        ):
+        if not master.flags & S_DOWN or sentinel.link.is_disconnected or (age_ms < period_ms and not at_once):
             continue
         candidate = state.my_id if master.failover_state != FailoverState.NONE else b"*"
         links.send(

@@ -221,4 +221,8 @@ def _name(instance: Instance, command: bytes) -> bytes:
 def _close(state: SentinelState, link: Link, connection: Connection) -> None:
     del state.connections[connection.link_id]
     link.is_disconnected = True
+    # Redis writes requests in the next turn of its event loop, so it drops those of this turn. That is why a
+    # replica that is down misses its REPLICAOF if the failover ends in the same tick.
+    steps = state.out.steps
+    steps[:] = [step for step in steps if not (isinstance(step, Send) and step.link_id == connection.link_id)]
     state.do(Disconnect(connection.link_id))

@@ -6,7 +6,8 @@ import pytest
 
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.sentinel import admin, describe, hello
-from pyredis_cluster.sentinel.ready import ErrorReply
+from pyredis_cluster.sentinel.ready import ErrorReply, Send
+from pyredis_cluster.version import version
 from tests.unit.sentinel.world import MASTER, Sentinel, Server, World
 
 DOWN_AFTER_MS = 5000
@@ -388,3 +389,30 @@ def test_a_failing_master_with_reboot_period_is_down_until_it_answers(world: Wor
     master.odd[b"PING"] = ErrorReply(b"LOADING Redis is loading the dataset in memory")
     world.run_until(lambda: all("+reboot" in each.types() for each in world.sentinels), 12_000)
     world.run_until(lambda: all(each.master == heir.port for each in world.sentinels), 12_000)
+
+
+@pytest.mark.parametrize(("name", "count"), [("8.8", 0), ("valkey-8.1", 0), ("valkey-9.0", 1)])
+def test_valkey_9_marks_the_master_as_down_for_a_forced_failover(world: World, name: str, count: int) -> None:
+    world.group(1, 1)
+    settle(world)
+    [sentinel] = world.sentinels
+    sentinel.settings.version = version(name)
+    admin.fail_over(sentinel.core.state, b"mymaster")
+    world.run_until(lambda: "+switch-master" in sentinel.types())
+    assert (sentinel.told("+sdown"), len(sentinel.told("-sdown"))) == ([], count)
+
+
+def test_a_stopped_replica_misses_the_replicaof_of_the_last_tick(world: World) -> None:
+    _, (heir, late) = world.group(2, 1)
+    settle(world)
+    [sentinel] = world.sentinels
+    late.freeze()
+    world.run_until(lambda: "+sdown" in sentinel.types())
+    admin.fail_over(sentinel.core.state, b"mymaster")
+    world.run_until(lambda: "+switch-master" in sentinel.types())
+    assert "+slave-reconf-sent" in sentinel.types()
+    sent = [step.argv for step in sentinel.steps if isinstance(step, Send) and step.argv[0] == b"SLAVEOF"]
+    assert sent == [(b"SLAVEOF", b"NO", b"ONE")]
+    late.thaw()
+    world.run_until(lambda: late.follows == heir.port, 300_000)
+    assert "+fix-slave-config" in sentinel.types()
