@@ -81,7 +81,7 @@ class Stopping:
                 server.log.failure("Failure while shutting down", error)
         if server.listeners.unix_path:
             server.log.notice("Removing the unix socket file.")
-        server.release()
+        self._release()
         name = "Sentinel" if server.config.is_sentinel else server.config.product
         server.log.warning(f"{name} is now ready to exit, bye bye...")
         self.stopped.set()
@@ -104,8 +104,14 @@ class Stopping:
             return
         self.exit_code = exit_code
         self.is_requested = True
-        self._server.release()
+        self._release()
         self.stopped.set()
+
+    def _release(self) -> None:
+        # Redis exits before the end of the loop turn, when it would write replies and messages.
+        for session in self._server.state.sessions.values():
+            session.out.clear()
+        self._server.release()
 
     def _keep_data(self, save: bool | None, force: bool) -> bool:
         """Sync the AOF. Write the RDB file if `save` is True, or if it is None and there are save points.

@@ -170,7 +170,9 @@ class World(SimulatedWorld):
 
     async def serve(self, address: str = "10.0.0.1", **directives: DirectiveValue) -> TestServer:
         """Start a server at its own address with these directives (`_` instead of `-`)."""
-        host = self.host(address, **{"enable_debug_command": True, "rdbcompression": False, **directives})
+        if directives.get("redis_version") != "6.2":
+            directives.setdefault("enable_debug_command", True)
+        host = self.host(address, **{"rdbcompression": False, **directives})
         server = await host.start()
         assert isinstance(server, TestServer)
         server.lines = host.log_lines

@@ -1,6 +1,6 @@
 """Delays a shutdown until the replicas have the whole stream, for at most `shutdown-timeout` seconds.
 
-Writes are paused meanwhile, so that the replicas can reach the end of the stream.
+Writes are paused meanwhile, so that the replicas can reach the end of the stream. Redis 6.2 does not wait.
 
 Source: prepareForShutdown, isReadyToShutdown and cancelShutdown of Redis 7.2.
 """
@@ -41,7 +41,7 @@ class ShutdownWait:
         server = self._server
         timeout_s = server.config.integer("shutdown-timeout")
         server.state.deliver_effects()
-        if not timeout_s or self._all_have_everything():
+        if not timeout_s or server.state.version < (7, 0) or self._all_have_everything():
             return False
         self.until_ms = server.state.now_ms + timeout_s * 1000
         self._finish = finish

@@ -12,6 +12,7 @@ import pytest
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 from tests.support.disk_errors import FULL
 from tests.support.inloop import peer, serving, until
+from tests.support.virtual import World, run
 
 CANNOT_END = "Errors trying to shut down the server. Check the logs for more information."
 
@@ -154,3 +155,28 @@ class TestLastSnapshot:
             assert server.logged()[-1] == CANNOT_END
             assert server.stopping.shutdown(save=None, now=False, force=True)
             assert asked == [False, True]
+
+
+@pytest.mark.parametrize("appendonly", [False, True])
+@pytest.mark.parametrize("last", [b"SHUTDOWN NOSAVE", b"DEBUG SEGFAULT"])
+def test_output_of_the_last_turn_is_lost(last: bytes, appendonly: bool) -> None:
+    async def scenario(world: World) -> None:
+        server = await world.serve(appendonly=appendonly, appendfsync="always")
+        client, subscriber = await world.peer(server), await world.peer(server)
+        await subscriber.call("SUBSCRIBE", "news")
+        client.transport.write(b"SET k v\r\nPUBLISH news bye\r\n%b\r\n" % last)
+        assert (await client.closed(), await subscriber.closed()) == (b"", b"")
+
+    run(scenario)
+
+
+@pytest.mark.parametrize(("version", "output"), [("6.2", b""), ("7.0", b"+OK\r\n")])
+def test_replies_are_sent_while_a_shutdown_waits_for_replicas(version: str, output: bytes) -> None:
+    async def scenario(world: World) -> None:
+        _, client, replica = await world.pair(redis_version=version, repl_diskless_sync=True)
+        await replica.full_sync()
+        client.transport.write(b"SET k v\r\nSHUTDOWN NOSAVE\r\n")
+        assert await client.closed() == output
+        await replica.stream(("SELECT", 0), ("SET", "k", "v"))
+
+    run(scenario)
