@@ -76,7 +76,8 @@ class Report:
 class Life:
     """The actions of a test run: injects faults, and searches for lost writes."""
 
-    def __init__(self, nodes: Nodes, report: Report) -> None:
+    def __init__(self, nodes: Nodes, mover: Mover, report: Report) -> None:
+        self._mover = mover
         self._nodes = nodes
         self._report = report
         self._ports = [server.port for server in nodes.servers]
@@ -103,7 +104,8 @@ class Life:
             self._send_away(server, step.fault)
         if step.fault is not Fault.HAND_OVER:
             time.sleep(step.hold_s)
-        for server in victims:
+        for server, absence in zip(victims, absences, strict=True):
+            absence.finishes_import = self._mover.waits_to_finish_at(server)
             self._bring_back(server, step.fault)
         for absence in absences:
             absence.end_s = time.time()
@@ -214,11 +216,11 @@ def live(
 
 
 def _live(nodes: Nodes, report: Report, seconds: float, node_timeout_ms: int) -> None:
-    life = Life(nodes, report)
+    mover = Mover(nodes, report.seed)
+    life = Life(nodes, mover, report)
     ports = [server.port for server in nodes.servers]
     count = _IMPATIENT_WRITERS + _PATIENT_WRITERS
     writers = [Writer(number, ports, is_patient=number < _PATIENT_WRITERS) for number in range(count)]
-    mover = Mover(nodes, report.seed)
     for writer in writers:
         writer.start()
     mover.start()

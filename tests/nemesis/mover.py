@@ -7,12 +7,14 @@ import re
 import subprocess
 import time
 from dataclasses import dataclass
+from pathlib import Path
 from random import Random
 
 from tests.nemesis.nodes import Nodes
 from tests.support.background import Background
 from tests.support.cluster_programs import redis_cli
-from tests.support.wire import ConnectionClosedError
+from tests.support.servers import RunningServer
+from tests.support.wire import ConnectionClosedError, encode
 
 _MOST_SLOTS = 60
 _FIX_LIMIT_S = 120.0
@@ -49,6 +51,14 @@ class Mover(Background):
         self._is_broken = False
         self._nodes = nodes
         self._random = Random(seed)
+
+    def waits_to_finish_at(self, server: RunningServer) -> bool:
+        """Whether a paused server is the target of the current move, and has its SETSLOT NODE yet to read."""
+        move = self._current
+        if move is None or move.ports[1] != server.port:
+            return False
+        request = encode(("CLUSTER", "SETSLOT", move.slot, "NODE", self._nodes.id(server)))
+        return len(request) in _unread_bytes(server.port)
 
     def repair(self) -> str:
         """Repair interrupted moves with redis-cli, and return the output of its check afterwards.
@@ -127,6 +137,13 @@ class Mover(Background):
         if self._current is not None:
             self._current.end_s = time.time()
             self._current = None
+
+
+def _unread_bytes(port: int) -> list[int]:
+    """The size of the receive queue of each connection to a port. Empty on other systems than Linux."""
+    table = Path("/proc/net/tcp")
+    rows = map(str.split, table.read_text(encoding="ascii").splitlines()) if table.exists() else ()
+    return [int(row[4].partition(":")[2], 16) for row in rows if row[1].endswith(f":{port:04X}")]
 
 
 def is_clean(found: str) -> bool:

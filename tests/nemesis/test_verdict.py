@@ -45,6 +45,14 @@ def test_a_slot_that_was_on_its_way_to_a_primary_that_lost_its_place() -> None:
     assert judge([lost], [KILLED], [Move(1, (OTHER, AWAY), 90.0)]).moved == [lost]
 
 
+def test_a_successor_loses_writes_only_to_an_import_that_was_about_to_finish() -> None:
+    paused = Absence(AWAY, Fault.PAUSE, 100.0, 104.0, SUCCESSOR)
+    lost = [write(103.0, SUCCESSOR), write(103.0, OTHER), write(110.0, SUCCESSOR)]
+    assert judge(lost, [paused], []).unexplained == lost
+    paused.finishes_import = True
+    assert judge(lost, [paused], []).unexplained == lost[1:]
+
+
 def test_a_seed_makes_the_same_run_again() -> None:
     steps = list(schedule(7, 600, 1000))
     assert steps == list(schedule(7, 600, 1000))

@@ -24,6 +24,16 @@ class Absence:
     end_s: float = float("inf")
     successor: int = 0
     """The port of the node that took over; 0 for none."""
+    finishes_import: bool = False
+    """Whether CLUSTER SETSLOT NODE was waiting for the primary, the target of a move, when it resumed.
+
+    In Redis, too, that can raise its epoch before it hears of the failover, which is then undone.
+    """
+
+    def may_lose(self, write: Write) -> bool:
+        """Whether the failover in this absence can explain the loss of a write."""
+        losers = (self.port, self.successor) if self.finishes_import else (self.port,)
+        return write.port in losers and self.covers(write.acknowledged_s)
 
     def covers(self, time_s: float) -> bool:
         """Whether the primary was down or suspended at this time, or a moment before or after it."""
@@ -58,7 +68,7 @@ def judge(lost: Iterable[Write], absences: Iterable[Absence], moves: Iterable[Mo
     for move in moves:
         open_moves.setdefault(move.slot, []).append(move)
     for write in lost:
-        if any(one.port == write.port and one.covers(write.acknowledged_s) for one in failovers):
+        if any(one.may_lose(write) for one in failovers):
             verdict.failover.append(write)
         elif any(_interrupts(one, move) for move in open_moves.get(write.slot, ()) for one in failovers):
             verdict.moved.append(write)
