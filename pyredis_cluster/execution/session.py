@@ -182,13 +182,14 @@ class Session(Client):
         """Whether the client waits for the result of FAULT, so that the operation must not close it."""
         return self.blocked is not None and self.blocked.entry.command.name.startswith("fault|")
 
-    def time_us(self) -> int:
-        """The Unix time in microseconds for the command TIME. It stands still while a transaction runs."""
+    def time_us(self, *, anew: bool = False) -> int:
+        """The Unix time in microseconds for TIME. It stands still in a transaction, unless read `anew`."""
         now_us = (self.server.data_unix_ns or self.server.clock.unix_ns)() // 1000
         execution = self.transaction.execution if self.transaction is not None else None
         if execution is None:
             return now_us
-        execution.time_us = execution.time_us or now_us
+        if anew or not execution.time_us:
+            execution.time_us = now_us
         return execution.time_us
 
     def execute_gated(self, argv: Request) -> None:

@@ -165,11 +165,13 @@ class ScriptSession(Session):
         """Whether the running script may use keys of several slots."""
         return self.run is not None and self.run.code.allows_cross_slot
 
-    def time_us(self) -> int:
-        """The Unix time in microseconds that the script sees. It does not change during the run."""
+    def time_us(self, *, anew: bool = False) -> int:
+        """The Unix time in microseconds that the script sees. It stands still until the script is slow."""
         run = self.run
         assert run is not None
-        run.time_us = run.time_us or run.caller.time_us()
+        anew = anew or run.is_slow
+        if anew or not run.time_us:
+            run.time_us = run.caller.time_us(anew=anew)
         return run.time_us
 
     def count_error_in_reply(self, error: CommandError, *, is_counted: bool) -> None:

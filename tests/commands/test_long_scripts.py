@@ -155,3 +155,17 @@ def test_many_short_scripts_are_not_one_slow_script(harness: Harness) -> None:
     script = b"local a = 0 " + b"a = a + 1 " * 5000 + b"return a"
     assert {harness.run("EVAL", script, "0") for _ in range(60)} == {5000}
     assert harness.host.log.messages == []
+
+
+@pytest.mark.parametrize(
+    ("version", "threshold_ms", "moves"), [("7.2", 1, True), ("7.2", 0, False), ("7.0", 0, True)]
+)
+def test_time_moves_on_in_a_slow_script(version: str, threshold_ms: int, moves: bool) -> None:
+    harness = Harness(redis_version=version, busy_reply_threshold=threshold_ms)
+    harness.state.monotonic_ns = itertools.count(step=1_000_000_000).__next__
+    script = b"local before = redis.call('TIME') " + loop_until("return {before, redis.call('TIME')}")
+    harness.client.send("EVAL", script, "0")
+    harness.clock.now_us += 1000
+    finish(harness)
+    [(before, after)] = harness.client.read_all()
+    assert (after != before) == moves

@@ -43,10 +43,15 @@ def time(call: Call, argv: list[bytes]) -> Reply:
     """TIME
 
     An array of two bulk strings: Unix time in seconds, and the microseconds of the current second.
-    Within one script or transaction, every TIME returns the same.
+    Within one script or transaction, every TIME returns the same until `busy-reply-threshold` has passed.
     """
-    seconds, microseconds = divmod(call.session.time_us(), 1_000_000)
-    return [b"%d" % seconds, b"%d" % microseconds]
+    return [b"%d" % part for part in divmod(call.session.time_us(), 1_000_000)]
+
+
+@server.before("7.2.0", "TIME")
+def running_time(call: Call, argv: list[bytes]) -> Reply:
+    """TIME, which also moves on within a script or transaction."""
+    return [b"%d" % part for part in divmod(call.session.time_us(anew=True), 1_000_000)]
 
 
 @server.command(
