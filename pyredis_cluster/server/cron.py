@@ -26,7 +26,7 @@ class Cron:
         self._schedule = schedule
         self._now_ms = now_ms
         self._monotonic_ns = monotonic_ns
-        self._tasks: list[_Periodic] = []
+        self._tasks: list[tuple[int, Task]] = []
         self._timer: Timer | None = None
         self._interval_ms = 100
         self.is_paused = False
@@ -37,8 +37,11 @@ class Cron:
         """The total duration of all cron runs, in nanoseconds."""
 
     def every(self, interval_ms: int, task: Task) -> None:
-        """Run `task` about every `interval_ms` milliseconds; 0 means `hz` times a second."""
-        self._tasks.append(_Periodic(interval_ms, task))
+        """Run `task` about every `interval_ms` milliseconds; 0 means `hz` times a second.
+
+        As in Redis, the interval is counted in ticks, so a pause of the server makes no task due.
+        """
+        self._tasks.append((interval_ms, task))
 
     def set_hz(self, hz: int) -> None:
         """Set how many times a second to check which tasks are due."""
@@ -61,22 +64,8 @@ class Cron:
             return
         started_ns = self._monotonic_ns()
         now_ms = self._now_ms()
-        for periodic in self._tasks:
-            if not periodic.interval_ms:
-                periodic.task(now_ms)
-            elif now_ms >= periodic.due_ms or now_ms < periodic.last_ms:
-                periodic.last_ms = now_ms
-                periodic.due_ms = now_ms + periodic.interval_ms
-                periodic.task(now_ms)
-        self.runs += 1
+        tick, self.runs = self.runs, self.runs + 1
+        for interval_ms, task in self._tasks:
+            if interval_ms <= self._interval_ms or tick % (interval_ms // self._interval_ms) == 0:
+                task(now_ms)
         self.elapsed_ns += self._monotonic_ns() - started_ns
-
-
-class _Periodic:
-    __slots__ = ("due_ms", "interval_ms", "last_ms", "task")
-
-    def __init__(self, interval_ms: int, task: Task) -> None:
-        self.interval_ms = interval_ms
-        self.task = task
-        self.due_ms = 0
-        self.last_ms = 0

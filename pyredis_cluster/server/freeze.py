@@ -1,4 +1,4 @@
-"""Freezing a server: it neither reads nor sends anything, like a process that was stopped.
+"""Freezing a server: it handles no input and sends nothing, like a process that was stopped.
 
 Other servers in the same process continue. Timers that expire while the server is frozen fire afterwards.
 """
@@ -10,6 +10,8 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from pyredis_cluster.server.turns import Turns
+
 
 class Freezer:
     """Freezes and thaws one server, and postpones callbacks while it is frozen."""
@@ -19,7 +21,9 @@ class Freezer:
         self._handle: asyncio.Handle | None = None
         self._until_s = 0.0
         self._postponed: list[Callable[[], None]] = []
-        self._is_stalled = False
+        self._stalls: set[str] = set()
+        self.turns = Turns(loop)
+        """The input that waits. After a freeze, it is handled after the postponed callbacks."""
         self.is_paused = False
         """Whether `freeze` is in effect."""
         self.is_frozen = False
@@ -29,7 +33,7 @@ class Freezer:
         self.on_hold: list[Callable[[], None]] = []
         """Callbacks for each change of `holds_background`."""
         self.on_freeze: list[Callable[[], None]] = []
-        """Callbacks that run when a freeze begins. They stop reading, writing and accepting connections."""
+        """Callbacks that run when a freeze begins. They stop writing and accepting connections."""
         self.on_thaw: list[Callable[[], None]] = []
         """Callbacks for the end of a freeze. They run before the postponed callbacks."""
 
@@ -51,9 +55,9 @@ class Freezer:
         self.is_paused = False
         self._update()
 
-    def stall(self, on: bool) -> None:
-        """Freeze while a script runs, or end that. This and `freeze` do not end each other."""
-        self._is_stalled = on
+    def stall(self, on: bool, work: str = "script") -> None:
+        """Freeze while some `work` runs, or end that. This, other work and `freeze` do not end each other."""
+        self._stalls = self._stalls | {work} if on else self._stalls - {work}
         self._update()
 
     def _update(self) -> None:
@@ -61,13 +65,15 @@ class Freezer:
 
         If a callback in `on_thaw` freezes the server again, the others wait for the end of that freeze.
         """
-        if self.is_frozen == (self.is_paused or self._is_stalled):
+        if self.is_frozen == (self.is_paused or bool(self._stalls)):
             return
         self.is_frozen = is_freezing = not self.is_frozen
         if is_freezing:
+            self.turns.pause()
             for callback in self.on_freeze:
                 callback()
             return
+        self.turns.resume()
         for callback in self.on_thaw:
             callback()
             if self.is_frozen:
@@ -98,6 +104,7 @@ class Freezer:
         """Drop the timer and all postponed callbacks, as the server is shutting down."""
         self._stop_timer()
         self._postponed.clear()
+        self.turns.resume()  # so that the connections learn of their end
 
     def _stop_timer(self) -> None:
         if self._handle is not None:

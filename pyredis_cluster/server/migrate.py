@@ -72,7 +72,7 @@ class Migrations:
             outcome = target.run_blocking(request)
             if outcome is not None:
                 return outcome
-        self._server.freezer.freeze()
+        self._server.freezer.stall(True, "MIGRATE")
         self._task = self._server.loop.create_task(self._run(request, done))
         return None
 
@@ -93,7 +93,7 @@ class Migrations:
         self._task = None
         self._server.work(done, (outcome,))
         if self._task is None:  # otherwise `done` has started another MIGRATE, which needs the freeze
-            self._server.freezer.thaw()
+            self._server.freezer.stall(False, "MIGRATE")
 
     async def _exchange(self, request: Migration) -> Outcome:
         place = (request.host, request.port)

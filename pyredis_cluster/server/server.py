@@ -65,8 +65,8 @@ if TYPE_CHECKING:
 class Server:
     """A server in an event loop. It is also the `Host` that commands use to reach the process.
 
-    Servers of one event loop can share a `Network`. Without `network`, the server creates its own and closes
-    it at its end. Faults can be injected if `may_fail` or `enable-fault-command` is set.
+    Servers of one event loop can share a `Network`. Without `network`, the server creates its own.
+    Faults can be injected if `may_fail` or `enable-fault-command` is set.
     """
 
     def __init__(
@@ -88,12 +88,11 @@ class Server:
         self.log = log or Log(clock, write_nowhere)
         self._secret_random = random_source or random.SystemRandom()
         random_source = random_source or random.Random()
-        self.network = self._shared_network = network or Network(loop)
-        self._owns_network = network is None
+        self.network = network or Network(loop)
         self._faulty_network: FaultyNetwork | None = None
         may_fail = may_fail or config.text("enable-fault-command") != "no"
         if may_fail:
-            self.network = self._faulty_network = _faulty(self._shared_network, random_source)
+            self.network = self._faulty_network = _faulty(self.network, random_source)
         self._own_disk: SystemDisk | None = None
         if disk is None:
             disk = self._own_disk = SystemDisk(loop)
@@ -153,7 +152,7 @@ class Server:
         self.cron.every(SAMPLE_INTERVAL_MS, self.state.metrics.sample)
         self.cron.every(1000, self.state.table.limit_histograms)
         self.cron.every(0, self.state.run_expiry_cycle)
-        self.cron.every(1000, IdleTimeout(self.state, self.log).check_all)
+        self.cron.every(0, IdleTimeout(self.state, self.log).check_next)
         self.cron.every(1000, self.clients.output_limits.check_all)
         self.cron.every(0, self.state.buffer_cron.run)
         self.cron.every(0, self.client_eviction.check_all)
@@ -329,8 +328,7 @@ class Server:
             self.disk,
             self.stopping.fail,
         )
-        self.freezer.on_freeze.append(self.cluster.bus.freeze)
-        self.freezer.on_thaw.append(self.cluster.bus.thaw)
+        self.cluster.bus.freeze_with(self.freezer)
         self.stopping.on_stop.append(self.cluster.save_rest)
         if has(self.config.version, "8.4.0,valkey-9.0.0"):
             from pyredis_cluster.server.cluster.migration.driver import MigrationDriver
@@ -444,16 +442,19 @@ class Server:
 
     def _freeze(self) -> None:
         self.state.set_gate(GATE_FROZEN, True)
-        self.listeners.pause()
+        self.listeners.pause(self._accept_in_turn)
         for connection in self.clients.connections:
             connection.freeze()
+
+    def _accept_in_turn(self) -> None:
+        self.freezer.turns.add(self.listeners.resume)
 
     def _thaw(self) -> None:
         self.state.set_gate(GATE_FROZEN, False)
         self.state.update_time()
-        self.listeners.resume()
+        self._accept_in_turn()
         for connection in list(self.clients.connections):
-            connection.thaw()
+            connection.resume()
             if self.is_frozen:  # a waiting request of this client has frozen the server again
                 return
         self.state.flush_outboxes()
@@ -552,8 +553,6 @@ class Server:
             self._own_disk.close()
         if self._faulty_network is not None:
             self._faulty_network.release()
-        if self._owns_network:
-            self.loop.call_soon(self._shared_network.close)
 
 
 def _faulty(network: Network, random_source: Random) -> FaultyNetwork:

@@ -49,7 +49,7 @@ SERVER_ROOMS = (
     ("clients", "oom_score", "process", "storage", "unsupported", "users"),
     ("net",),
     ("config_file", "cron", "errors", "freeze", "log", "logo", "migrate", "stalls", "system_clock"),
-    ("log_formats", "real_time"),
+    ("log_formats", "real_time", "turns"),
 )
 """The packages and modules of `server/`, from the top. Each may only import from those after it."""
 

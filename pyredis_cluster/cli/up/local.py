@@ -92,8 +92,3 @@ class LocalFleet(Fleet):
         self._requests.cancel()
         for node in self.deployment.nodes:
             at_once(self._shut_down(node, signal_name, force))
-
-    async def wait_until_stopped(self) -> int:
-        exit_code = await super().wait_until_stopped()
-        self._network.close()
-        return exit_code

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_REPLICA
 from pyredis_cluster.execution.clients.memory import ClientMemory, client_memory
+from pyredis_cluster.execution.clients.rotation import LEAST_CLIENTS, Rotation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -17,7 +18,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
 
-_LEAST_CLIENTS = 5
 _CLIENTS_PER_STEP = 100
 _RECENT_S = 8
 _MEASURED_ON_DEMAND = 8
@@ -56,7 +56,7 @@ class BufferCron:
 
     def __init__(self, server: ServerState) -> None:
         self._server = server
-        self._round: Iterator[Session] = iter(())
+        self._rotation: Rotation[Session] = Rotation()
         self.recent = RecentBuffers()
         self._rest = (0, 0)
         """The second of the last run, and the bytes that the server had sent and received until then."""
@@ -102,14 +102,9 @@ class BufferCron:
         """Resize the buffers of the next few clients, round-robin. Must be called `hz` times a second."""
         server = self._server
         sessions = server.sessions
-        if not sessions or (len(sessions) <= _LEAST_CLIENTS and self._can_rest(now_ms)):
+        if not sessions or (len(sessions) <= LEAST_CLIENTS and self._can_rest(now_ms)):
             return
-        count = max(_LEAST_CLIENTS, len(sessions) // server.config.integer("hz"))
-        chosen = list(islice(self._round, count))
-        missing = min(count, len(sessions)) - len(chosen)
-        if missing > 0:
-            self._round = iter(list(sessions.values()))
-            chosen += islice(self._round, missing)
+        chosen = self._rotation.next_of(sessions.values(), server.config.integer("hz"))
         chores = server.keyspace.chores
         if chores is None or len(chosen) <= _CLIENTS_PER_STEP:
             self._adapt(chosen, now_ms)

@@ -30,7 +30,9 @@ from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import ProtocolError
 from pyredis_cluster.protocol.request import Request, RequestParser
 from pyredis_cluster.server.clients.limits import PROTECTED
-from pyredis_cluster.server.net.network import abort_now, send, set_reading
+from pyredis_cluster.server.net.network import abort_now, send
+from pyredis_cluster.server.net.paced import PacedProtocol
+from pyredis_cluster.server.turns import Turns
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.connection import Receiver
@@ -87,16 +89,15 @@ class _Wire(Wire):
         self._transport.close()
 
 
-class ClientConnection(asyncio.Protocol):
+class ClientConnection(PacedProtocol):
     """One accepted connection. It has the transport and the parser; all other state is in its `Session`."""
 
     def __init__(self, server: Server) -> None:
+        super().__init__(server.freezer.turns)
         self._server = server
         self._state = server.state
         self._parser = RequestParser(joins_quotes=server.state.refusals.joins_quotes)
         self._parse: Callable[[bytes], list[Request]] = self._parser.parse
-        self._transport: asyncio.Transport | None = None
-        self._is_reading = True
         self._is_writable = True
         """Whether replies may be sent at once: the send buffer is not full, and the server is not frozen."""
         self._is_taking = True
@@ -128,11 +129,8 @@ class ClientConnection(asyncio.Protocol):
         self.limits_changed()
         self._server.clients.connected(self, session, transport)
 
-    def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received data.
-
-        Runs all complete requests, then sends the replies together.
-        """
+    def handle_data(self, data: bytes) -> None:
+        """Run all complete requests, then send the replies together."""
         session = self.session
         if session is None:
             if self._receiver is not None:
@@ -180,7 +178,7 @@ class ClientConnection(asyncio.Protocol):
                 self.flush()
                 self._limit_unread(session)
             self._go_on_soon(session)
-            self._update_reading()
+            self.update_reading()
         if state.outboxes:
             state.flush_outboxes()
 
@@ -278,7 +276,7 @@ class ClientConnection(asyncio.Protocol):
         if self._broken is None or session.is_closing:
             return
         if session.pending or session.gate & GATE_HOLD:
-            self._update_reading()
+            self.update_reading()
             return
         error, data = self._broken
         self._server.clients.broke_protocol(session, error, data)
@@ -303,6 +301,7 @@ class ClientConnection(asyncio.Protocol):
             # is checked against the output limits.
             wire = b"".join(session.out)
             session.out.clear()
+            session.last_interaction_ms = self._state.now_ms
             self._state.statistics.writes_processed += 1
             self._state.statistics.net_output_bytes += len(wire)
             waiting = self._transport.get_write_buffer_size() + len(wire)
@@ -364,24 +363,23 @@ class ClientConnection(asyncio.Protocol):
         self.session = None
         session.leave()
         self._server.clients.disconnected(self, session)
-        if not self._is_reading:
-            transport.resume_reading()
+        self._turns = Turns(self._server.loop)  # The debugger reads while it keeps the server frozen.
+        self.update_reading()
         return _Wire(transport)
 
     def leave_server(self) -> None:
         """End the session, as the server is about to end, but keep the connection open for `join_server`."""
-        session, transport = self.session, self._transport
+        session = self.session
         assert session is not None
         self.flush()
         self.session = None
         session.leave()
         self._server.clients.disconnected(self, session)
-        self._is_reading = False
-        set_reading(transport, False)
+        self.update_reading()
 
     def join_server(self, server: Server) -> None:
         """After `leave_server`, become a new client of `server`. Call `resume` to read requests again."""
-        self._server, self._state = server, server.state
+        self._server, self._state, self._turns = server, server.state, server.freezer.turns
         if self._transport is not None and not self._transport.is_closing():
             self.connection_made(self._transport)
 
@@ -431,34 +429,22 @@ class ClientConnection(asyncio.Protocol):
                 self._go_on_soon(session)
                 break
         self._report_broken(session)
-        self._update_reading()
+        self.update_reading()
 
-    def _update_reading(self) -> None:
+    @property
+    def wants_input(self) -> bool:
         session = self.session
-        wanted = (
-            session is not None
-            and self._broken is None
+        if session is None:
+            return self._receiver is not None
+        return (
+            self._broken is None
             and (not session.pending or bool(session.gate & _WAITS_FOR_OTHERS))
-            and not session.gate & GATE_FROZEN
+            and not self._server.stopped.is_set()
         )
-        if wanted == self._is_reading or self._transport is None or self._transport.is_closing():
-            return
-        if self._receiver is not None:
-            return
-        self._is_reading = wanted
-        if wanted:
-            self._transport.resume_reading()
-        else:
-            self._transport.pause_reading()
 
     def freeze(self) -> None:
-        """Stop reading and writing until `thaw`."""
+        """Stop writing until `resume`."""
         self._is_writable = False
-        self._update_reading()
-
-    def thaw(self) -> None:
-        """Resume reading and writing."""
-        self.resume()
 
     def close(self, *, after_flush: bool) -> None:
         """Close the connection immediately, or with `after_flush` when all output has been sent."""
@@ -499,17 +485,16 @@ class ClientConnection(asyncio.Protocol):
     def forget_longest_argument(self) -> None:
         self._parser.forget_longest_argument()
 
-    def eof_received(self) -> None:
-        """Called by asyncio at the end of the client's data. The connection is closed, as in Redis."""
+    def handle_eof(self) -> None:
         if self.session is not None and not self.session.is_closing:
             self._server.clients.closed_by_peer(self.session, None)
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        """Called by asyncio when the connection is closed. Removes the client."""
+    def handle_lost(self, error: Exception | None) -> None:
+        """Remove the client."""
         session = self.session
         if session is not None:
-            if exc is not None and not session.is_closing:
-                self._server.clients.closed_by_peer(session, exc)
+            if error is not None and not session.is_closing:
+                self._server.clients.closed_by_peer(session, error)
             has_running_command = _has_running_command(session)
             session.leave()
             self._server.clients.disconnected(self, session)

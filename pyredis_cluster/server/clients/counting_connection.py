@@ -48,15 +48,15 @@ class CountingConnection(ClientConnection):
         super().leave_server()
         self._transport = cast(_CountingTransport, self._transport).counted
 
-    def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received data. With TLS, the first call means the handshake is complete."""
+    def handle_data(self, data: bytes) -> None:
+        """Count and run requests. With TLS, the first call means the handshake is complete."""
         session = self.session
         if session is not None:
             if not session.net_input_bytes and session.uses_tls:
                 _log_in(session, self._certified_names())
             session.net_input_bytes += len(data)
             session.reads += 1
-        ClientConnection.data_received(self, data)
+        ClientConnection.handle_data(self, data)
 
     def _certified_names(self) -> list[bytes]:
         config = self._state.config

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.execution.clients.gate_bits import GATE_BLOCKED, GATE_REPLICA
+from pyredis_cluster.execution.clients.gate_bits import GATE_BLOCKED, GATE_POSTPONED, GATE_REPLICA
+from pyredis_cluster.execution.clients.rotation import Rotation
 from pyredis_cluster.execution.messages.pubsub import is_subscribed
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -152,23 +153,27 @@ def client_class(session: Session) -> str:
 
 
 class IdleTimeout:
-    """Enforces `timeout`: closes clients that have sent nothing for that many seconds."""
+    """Enforces `timeout`: closes clients that have sent and received nothing for that many seconds."""
 
     def __init__(self, state: ServerState, log: Log) -> None:
         self._state = state
         self._log = log
+        self._rotation: Rotation[Session] = Rotation()
 
-    def check_all(self, now_ms: int) -> None:
-        """Close idle clients. O(clients) if `timeout` is set."""
+    def check_next(self, now_ms: int) -> None:
+        """Close the idle ones among the next few clients. Must be called `hz` times a second."""
         timeout_s = self._state.config.integer("timeout")
         if not timeout_s:
             return
         now_s = now_ms // 1000
-        for session in list(self._state.sessions.values()):
+        for session in self._rotation.next_of(
+            self._state.sessions.values(), self._state.config.integer("hz")
+        ):
             is_exempt = (
-                session.is_monitor
+                session.is_closing
+                or session.is_monitor
                 or session.obeys
-                or session.gate & (GATE_BLOCKED | GATE_REPLICA)
+                or session.gate & (GATE_BLOCKED | GATE_POSTPONED | GATE_REPLICA)
                 or is_subscribed(session)
             )
             if not is_exempt and now_s - session.last_interaction_ms // 1000 > timeout_s:

@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.cluster.framer import Framer
 from pyredis_cluster.cluster.messages import BusProtocolError
+from pyredis_cluster.server.freeze import Freezer
 from pyredis_cluster.server.net.listeners import ListenError, could_not_listen
-from pyredis_cluster.server.net.network import address_of, send, set_reading
+from pyredis_cluster.server.net.network import address_of, send
+from pyredis_cluster.server.net.paced import PacedProtocol
 from pyredis_cluster.socket_errors import reason_of
 
 if TYPE_CHECKING:
@@ -52,8 +54,8 @@ class Bus:
         """Messages of this type are ignored (DEBUG DROP-CLUSTER-PACKET-FILTER)."""
         self.tap: Callable[[Header], None] | None = None
         """Is told of each received message, while a live page shows them."""
-        self._serves = False
-        self._is_server_frozen = False
+        self.serves = False
+        self.freezer = Freezer(wire.loop)
         self._config = config
         self._wire = wire
         self._listeners: list[Accepting] = []
@@ -92,13 +94,15 @@ class Bus:
 
         Call this only after the dataset was loaded, because messages can change it.
         """
-        self._serves = True
-        self._update_reading()
+        self.serves = True
+        self._update_accepting()
+        for link in self._all():
+            link.update_reading()
 
     @property
     def is_frozen(self) -> bool:
         """Whether the bus accepts no connections and reads no messages."""
-        return self._is_server_frozen or not self._serves
+        return self.freezer.is_frozen or not self.serves
 
     def connect(self, request: Connect) -> None:
         """Connect to another node, and tell the cluster logic (`ClusterCore`) whether that worked."""
@@ -149,31 +153,21 @@ class Bus:
         )
         return early + links
 
-    def freeze(self) -> None:
-        """Stop accepting connections and reading messages until `thaw`."""
-        self._is_server_frozen = True
-        self._update_reading()
+    def freeze_with(self, freezer: Freezer) -> None:
+        """Let connections and messages wait while the server is frozen. Call this before `listen`."""
+        self.freezer = freezer
+        freezer.on_freeze.append(self._update_accepting)
+        freezer.on_thaw.append(self._accept_in_turn)
 
-    def thaw(self) -> None:
-        """Read messages again after `freeze`, and accept connections from the next iteration of the loop on.
+    def _accept_in_turn(self) -> None:
+        self.freezer.turns.add(self._update_accepting)
 
-        During a long freeze, the other nodes have opened new links, and news of a failover waits on these.
-        Redis needs an iteration to accept them, in which it serves its waiting clients as the primary that it
-        no longer is. Links without sockets would deliver the news first, and no write would be lost.
-        """
-        self._is_server_frozen = False
-        for link in self._all():
-            link.update_reading()
-        self._wire.loop.call_soon(self._update_reading)
-
-    def _update_reading(self) -> None:
-        for listener in self._listeners:
-            if self.is_frozen:
-                listener.pause()
+    def _update_accepting(self) -> None:
+        for listener in self._listeners if self.serves else ():
+            if self.freezer.is_frozen:
+                listener.pause(self._accept_in_turn)
             else:
                 listener.resume()
-        for link in self._all():
-            link.update_reading()
 
     def close(self) -> None:
         """Close all sockets, and report no more events to the cluster logic (`ClusterCore`)."""
@@ -245,16 +239,17 @@ class Bus:
         self.log.verbose(f"Error accepting cluster node: {reason_of(error)}")
 
 
-class BusLink(asyncio.Protocol):
+class BusLink(PacedProtocol):
     """One connection of the bus. If another node opened it, `link_id` is None until `Bus.adopt` sets it."""
 
     def __init__(self, bus: Bus, link_id: int | None = None) -> None:
+        super().__init__(bus.freezer.turns)
         self._bus = bus
         self.link_id = link_id
         self.framer = Framer(bus.core.knows, reads_light=bus.core.state.settings.is_valkey)
         self.peer: tuple[str, int] = ("", 0)
         self.local_ip = ""
-        self._transport: asyncio.Transport | None = None
+        self._is_aborted = False
         self._is_writable = True
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -265,8 +260,8 @@ class BusLink(asyncio.Protocol):
         self._bus.adopt(self)
         self.update_reading()
 
-    def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received data. Invalid messages only close this link."""
+    def handle_data(self, data: bytes) -> None:
+        """Pass messages to the cluster logic. Invalid messages only close this link."""
         bus = self._bus
         if self.link_id is None or bus.is_closed:
             return
@@ -312,16 +307,16 @@ class BusLink(asyncio.Protocol):
         self._is_writable = True
         self.update_reading()
 
-    def update_reading(self) -> None:
-        """Read unless the send buffer is full or the bus is frozen."""
-        set_reading(self._transport, self._is_writable and not self._bus.is_frozen)
+    @property
+    def wants_input(self) -> bool:
+        return self._is_writable and self._bus.serves and not self._is_aborted
 
     def abort(self) -> None:
         """Close the link immediately."""
+        self._is_aborted = True
         if self._transport is not None:
             self._transport.abort()
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        """Called by asyncio when the connection is closed."""
+    def handle_lost(self, error: Exception | None) -> None:
         self._transport = None
         self._bus.lost(self)

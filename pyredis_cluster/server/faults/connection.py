@@ -194,9 +194,12 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
             self._in.put(data)
             self._update_reading()
 
-    def eof_received(self) -> None:
+    def eof_received(self) -> bool | None:
         """Called by asyncio when the peer has closed its sending direction."""
+        if not self._troubles and self._in.is_empty and not self._is_closing:
+            return self._protocol.eof_received()
         self._in.put(_End())
+        return False
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio when the connection is closed."""

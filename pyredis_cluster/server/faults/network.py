@@ -212,6 +212,3 @@ class FaultyNetwork(Network):
     @property
     def api(self) -> str:
         return self._shared.api
-
-    def close(self) -> None:
-        """Do nothing, as the shared network is closed by its owner."""

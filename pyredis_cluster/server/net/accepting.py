@@ -30,16 +30,17 @@ class Accepting(Protocol):
 
     listener: socket.socket | None
     """None if the connections need no socket."""
+    is_paused: bool = False
 
     @property
     def name(self) -> tuple[str, int]:
         """The address and port on which the socket listens."""
 
-    def pause(self) -> None:
-        """Stop accepting, if the event loop allows it. New connections then wait in the system's backlog."""
+    def pause(self, on_waiting: Callable[[], None] = lambda: None) -> None:
+        """Let new connections wait, and call `on_waiting` when the first one arrives."""
 
     def resume(self) -> None:
-        """Continue accepting after `pause`."""
+        """Accept the waiting connections now, and later ones as they arrive."""
 
     def close(self) -> None:
         """Close the listening socket; accepted connections stay."""
@@ -67,7 +68,7 @@ class ReaderAccepting(Accepting):
         self._serve = serve
         self._failed = failed
         self._retry: asyncio.TimerHandle | None = None
-        self.resume()
+        loop.add_reader(listener.fileno(), self._accept)
 
     @property
     def name(self) -> tuple[str, int]:
@@ -83,24 +84,34 @@ class ReaderAccepting(Accepting):
                 # File descriptors or memory have run out. Pause, because the event loop would report the
                 # socket as readable again and again.
                 self._failed(error)
-                self.pause()
+                self._stop_watching()
                 self._retry = self._loop.call_later(_RETRY_S, self.resume)
                 return
             self._serve(connection)
 
-    def pause(self) -> None:
+    def pause(self, on_waiting: Callable[[], None] = lambda: None) -> None:
+        def notice() -> None:
+            self._stop_watching()
+            on_waiting()
+
+        self._stop_watching()
+        self._loop.add_reader(self._listener.fileno(), notice)
+
+    def _stop_watching(self) -> None:
+        self.is_paused = True
         if self._retry is not None:
             self._retry.cancel()
             self._retry = None
         self._loop.remove_reader(self._listener.fileno())
 
     def resume(self) -> None:
-        self._retry = None
+        self._retry, self.is_paused = None, False
         self._loop.add_reader(self._listener.fileno(), self._accept)
+        self._accept()
 
     def close(self) -> None:
         if not self._loop.is_closed():
-            self.pause()
+            self._stop_watching()
         self._listener.close()
 
 
@@ -115,6 +126,9 @@ class TaskAccepting(Accepting):
         self._serve = serve
         self._failed = failed
         self._is_closed = False
+        self._waiting: list[socket.socket] = []
+        """The connections that arrived after `pause`, since a pending `accept` cannot be cancelled."""
+        self._on_waiting: Callable[[], None] = lambda: None
         self._task = loop.create_task(self._accept())
 
     @property
@@ -137,20 +151,24 @@ class TaskAccepting(Accepting):
             failures = 0
             if self._listener.fileno() < 0:  # closed in the meantime
                 connection.close()
+            elif self.is_paused:
+                self._waiting.append(connection)
+                self._on_waiting()
             else:
                 self._serve(connection)
 
-    def pause(self) -> None:
-        """Do nothing, because a pending `accept` cannot be cancelled.
-
-        This is harmless: a frozen server does not read from the new connections.
-        """
+    def pause(self, on_waiting: Callable[[], None] = lambda: None) -> None:
+        self.is_paused, self._on_waiting = True, on_waiting
 
     def resume(self) -> None:
-        pass
+        self.is_paused = False
+        while self._waiting:
+            self._serve(self._waiting.pop(0))
 
     def close(self) -> None:
         self._is_closed = True
+        while self._waiting:
+            self._waiting.pop().close()
         # If a connection has just arrived, the task closes it and ends. Cancelling would leave it open.
         awaited = getattr(self._task, "_fut_waiter", None)
         if not self._loop.is_closed() and not (awaited is not None and awaited.done()):

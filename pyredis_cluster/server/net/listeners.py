@@ -114,10 +114,10 @@ class Listeners:
         if port := self._config.integer(_PORTS[kind]):
             self._open[kind] = self._listen(kind, port)
 
-    def pause(self) -> None:
-        """Accept no connections until `resume`."""
+    def pause(self, on_waiting: Callable[[], None]) -> None:
+        """Accept no connections until `resume`. Call `on_waiting` when one waits."""
         for each in self._all():
-            each.pause()
+            each.pause(on_waiting)
 
     def resume(self) -> None:
         """Accept connections again."""

@@ -98,24 +98,26 @@ class LocalAccepting:
         self.name = name
         self._places = places
         self._factory = factory
-        self._is_paused = False
+        self.is_paused = False
         self._waiting: list[UnbegunTransport] = []
+        self._on_waiting: Callable[[], None] = lambda: None
         places[name] = self
 
     def take(self, transport: UnbegunTransport) -> None:
         """Accept a connection, or queue it while the listener is paused."""
-        if self._is_paused:
+        if self.is_paused:
             self._waiting.append(transport)
+            self._on_waiting()
         else:
             transport.begin(self._factory())
 
-    def pause(self) -> None:
-        """Queue new connections until `resume`."""
-        self._is_paused = True
+    def pause(self, on_waiting: Callable[[], None] = lambda: None) -> None:
+        """Queue new connections until `resume`, and call `on_waiting` for each."""
+        self.is_paused, self._on_waiting = True, on_waiting
 
     def resume(self) -> None:
         """Accept the queued connections and new ones."""
-        self._is_paused = False
+        self.is_paused = False
         waiting, self._waiting = self._waiting, []
         for transport in waiting:
             transport.begin(self._factory())
@@ -169,8 +171,7 @@ class LocalTransport(asyncio.Transport):
                 self._fail(error)
                 return
             self.peer._resume_writing()
-        if self._has_peer_ended and self._is_reading and not self._is_closing:
-            protocol.eof_received()
+        if self._has_peer_ended and self._is_reading and not self._is_closing and not protocol.eof_received():
             self.close()
 
     def _fail(self, error: Exception) -> None:

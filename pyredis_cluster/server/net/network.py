@@ -9,8 +9,8 @@ import selectors
 import socket
 import threading
 from asyncio.trsock import TransportSocket
-from collections.abc import Callable
-from typing import Final, Protocol
+from collections.abc import Callable, Coroutine
+from typing import Any, Final, Protocol
 
 from pyredis_cluster.server.net.accepting import Accepting as Accepting
 from pyredis_cluster.server.net.accepting import accept_with
@@ -24,6 +24,9 @@ BUS: Final = "bus"
 REPLICATION: Final = "replication"
 SENTINEL: Final = "sentinel"
 """The kinds of connections; one of them is the argument of `Network.on`."""
+
+MOST_RECEIVED_BYTES: Final = 256 * 1024
+"""The most data that a transport passes to its protocol at once."""
 
 ProtocolFactory = Callable[[], asyncio.Protocol]
 
@@ -60,8 +63,6 @@ class Network:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self._links = LocalLinks(loop)
-        self._beginning: set[asyncio.Task[None]] = set()
-        """Tasks that create the transports of accepted connections."""
 
     def on(self, wire: str) -> Network:
         """The network to use for connections of one kind, such as `CLIENT` or `BUS`.
@@ -78,25 +79,25 @@ class Network:
         `failed` is called with errors of accepting, at most once a second.
         """
         not_inherited(listener).setblocking(False)
+        return accept_with(self.loop, listener, functools.partial(self._serve, adapted(factory)), failed)
 
-        def serve(connection: socket.socket) -> None:
-            task = self.loop.create_task(self._serve_by_loop(not_inherited(connection), factory))
-            self._beginning.add(task)
-            task.add_done_callback(functools.partial(self._begun, connection))
+    def _serve(self, factory: ProtocolFactory, connection: socket.socket) -> None:
+        """Give an accepted connection a protocol, which gets the waiting data at the start of the next turn.
 
-        return accept_with(self.loop, listener, serve, failed)
-
-    async def _serve_by_loop(self, connection: socket.socket, factory: ProtocolFactory) -> None:
+        That is when Redis reads it. A task and a new transport would take up to three turns, in which a
+        resumed primary would serve more requests before it reads the news of its failover.
+        """
         try:
+            not_inherited(connection).setblocking(False)
             _no_delay(connection)
-            await self.loop.connect_accepted_socket(adapted(factory), connection)
+            data = _waiting_data(connection)
+            protocol = factory()
+            _start_eagerly(self.loop.connect_accepted_socket(lambda: protocol, connection))
         except OSError:  # the client has left already
             connection.close()
-
-    def _begun(self, connection: socket.socket, task: asyncio.Task[None]) -> None:
-        self._beginning.discard(task)
-        if task.cancelled():
-            connection.close()
+            return
+        if data:
+            self.loop.call_soon(protocol.data_received, data)
 
     def listen(
         self,
@@ -167,10 +168,7 @@ class Network:
         )
 
     def close(self) -> None:
-        """Close the connections that were accepted but not served yet, when all servers have ended."""
-        if not self.loop.is_closed():
-            for task in self._beginning:
-                task.cancel()
+        """Called when all servers have ended. Only subclasses have something to release."""
 
 
 def send(transport: asyncio.WriteTransport | None, data: bytes | bytearray | memoryview) -> None:
@@ -227,7 +225,7 @@ def _looked_up(host: str, flags: int) -> str | None:
     return str(found[0][4][0])
 
 
-class _AcceptingBoth:
+class _AcceptingBoth(Accepting):
     """Accepts connections over a socket, and without sockets from servers of this event loop."""
 
     def __init__(self, accepting: Accepting, local: LocalAccepting) -> None:
@@ -239,11 +237,13 @@ class _AcceptingBoth:
     def name(self) -> tuple[str, int]:
         return self._accepting.name
 
-    def pause(self) -> None:
-        self._accepting.pause()
-        self._local.pause()
+    def pause(self, on_waiting: Callable[[], None] = lambda: None) -> None:
+        self.is_paused = True
+        self._accepting.pause(on_waiting)
+        self._local.pause(on_waiting)
 
     def resume(self) -> None:
+        self.is_paused = False
         self._accepting.resume()
         self._local.resume()
 
@@ -256,3 +256,21 @@ def _no_delay(sock: socket.socket) -> None:
     """Turn off Nagle's algorithm. asyncio only does so for sockets whose protocol number was given."""
     if sock.family in (socket.AF_INET, socket.AF_INET6):
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+
+def _waiting_data(sock: socket.socket) -> bytes:
+    try:
+        return sock.recv(MOST_RECEIVED_BYTES)
+    except BlockingIOError:
+        return b""
+
+
+def _start_eagerly(coroutine: Coroutine[Any, None, object]) -> None:
+    """Run a coroutine like a task, but begin now. Python has `eager_start` only from 3.12 on."""
+
+    def go_on(_: object) -> None:
+        with contextlib.suppress(OSError):  # The transport has closed its socket.
+            _start_eagerly(coroutine)
+
+    with contextlib.suppress(StopIteration):
+        coroutine.send(None).add_done_callback(go_on)

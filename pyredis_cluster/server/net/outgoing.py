@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from typing import Protocol, cast
 
 from pyredis_cluster.moved import keep_old_names
 from pyredis_cluster.server.freeze import Freezer
-from pyredis_cluster.server.net.network import address_of, send, set_reading
+from pyredis_cluster.server.net.network import address_of, send
+from pyredis_cluster.server.net.paced import PacedProtocol
 from pyredis_cluster.socket_errors import reason_of as reason_of  # released under this path
 
 keep_old_names(globals())
@@ -27,13 +27,13 @@ class Owner(Protocol):
         """Called when the connection is closed; `error` is None if it was closed in an orderly way."""
 
 
-class OutgoingConnection(asyncio.Protocol):
-    """One outgoing connection. While the server is frozen, nothing is read and events are postponed."""
+class OutgoingConnection(PacedProtocol):
+    """One outgoing connection. While the server is frozen, its events are postponed."""
 
     def __init__(self, owner: Owner, freezer: Freezer) -> None:
+        super().__init__(freezer.turns)
         self._owner = owner
         self._freezer = freezer
-        self._transport: asyncio.Transport | None = None
         self._is_held = False
         self._is_abandoned = False
 
@@ -44,33 +44,30 @@ class OutgoingConnection(asyncio.Protocol):
             self._transport.abort()
             return
         self.update_reading()
-        self._tell(self._connected)
+        if self._freezer.is_frozen:
+            self._freezer.postpone(self._connected)
+        else:
+            self._connected()
 
     def _connected(self) -> None:
-        # A connection that is established while the server is frozen starts with reading paused. Resume
-        # reading here, because nothing else does so after the freeze.
-        self.update_reading()
-        self._owner.connected(self)
+        if not self._is_abandoned:
+            self.update_reading()
+            self._owner.connected(self)
 
-    def data_received(self, data: bytes) -> None:
-        """Called by asyncio when data is received."""
+    @property
+    def wants_input(self) -> bool:
+        return not (self._is_abandoned or self._is_held or self._freezer.holds_background)
+
+    def handle_data(self, data: bytes) -> None:
         if not self._is_abandoned:
             self._owner.received(self, data)
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        """Called by asyncio when the connection is closed."""
+    def handle_lost(self, error: Exception | None) -> None:
         self._transport = None
-        self._tell(lambda: self._owner.lost(self, exc))
-
-    def _tell(self, tell: Callable[[], None]) -> None:
-        def tell_if_wanted() -> None:
-            if not self._is_abandoned:
-                tell()
-
-        if self._freezer.is_frozen:
-            self._freezer.postpone(tell_if_wanted)
-        else:
-            tell_if_wanted()
+        if self._freezer.holds_background:
+            self._freezer.postpone(lambda: self.handle_lost(error))
+        elif not self._is_abandoned:
+            self._owner.lost(self, error)
 
     def write(self, data: bytes) -> None:
         """Send data, unless the connection is closed."""
@@ -93,14 +90,6 @@ class OutgoingConnection(asyncio.Protocol):
         """Stop reading, or resume if `on` is False."""
         self._is_held = on
         self.update_reading()
-
-    def update_reading(self) -> None:
-        """Pause or resume reading.
-
-        Reading is paused after `hold(True)`, and while the server is frozen or postpones background work.
-        """
-        waits = self._is_held or self._freezer.is_frozen or self._freezer.holds_background
-        set_reading(self._transport, not waits)
 
     def abandon(self) -> None:
         """Close immediately, and report no more events to the owner."""

@@ -58,8 +58,6 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._session_id = 0
         self._is_carrying_out = False
         self._is_stopped = False
-        server.freezer.on_freeze.append(self._update_reading)
-        server.freezer.on_thaw.append(self._update_reading)
         server.freezer.on_hold.append(self._update_reading)
 
     def _now_s(self) -> int:

@@ -36,8 +36,6 @@ class SentinelLinks:
         self._core = core
         self._work = work
         self._links: dict[int, _Link] = {}
-        server.freezer.on_freeze.append(self._update_reading)
-        server.freezer.on_thaw.append(self._update_reading)
 
     def connect(self, request: Connect) -> None:
         """Start to connect. Requests that are sent meanwhile are kept until the connection is established."""
@@ -86,10 +84,6 @@ class SentinelLinks:
         if self._links.get(link.number) is link:
             del self._links[link.number]
             self._work(lambda: self._core.link_closed(link.number, error))
-
-    def _update_reading(self) -> None:
-        for link in self._links.values():
-            link.connection.update_reading()
 
     async def _connect(self, link: _Link, request: Connect) -> None:
         server = self._server

@@ -153,18 +153,18 @@ class TlsConnection(asyncio.Transport, asyncio.Protocol):
         self.abort()
 
     def _end(self) -> None:
-        """Close, because the peer sends no more data or has closed the connection."""
-        if not self._is_closing:
-            self._protocol.eof_received()
+        """Tell the protocol that the peer sends no more data. Close, unless the protocol will do so later."""
+        if not self._is_closing and not self._protocol.eof_received():
             self.close()
 
-    def eof_received(self) -> None:
+    def eof_received(self) -> bool:
         """Called by asyncio when the peer has ended its side of the TCP connection.
 
         Usually a TLS message has already announced this end, and the connection is being closed.
         """
         if self._is_secure:
             self._end()
+        return self._is_secure and not self._is_closing
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio when the connection is closed."""

@@ -160,10 +160,6 @@ class OpenLoop(asyncio.SelectorEventLoop):
             os.sched_yield()
         return result
 
-    def is_reading(self, sock: socket.socket) -> bool:
-        """Whether the loop waits for events of `sock`."""
-        return sock.fileno() >= 0 and sock.fileno() in self._sockets.get_map()
-
     def open_transport(self, sock: socket.socket, protocol: asyncio.Protocol) -> asyncio.Transport:
         """During a visit, serve an accepted socket with `protocol` at once."""
         transport = self._make_socket_transport(sock, protocol)

@@ -18,15 +18,13 @@ from pyredis_cluster.server.faults.packets import drops_packets
 from pyredis_cluster.server.net.accepting import Accepting
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.local_links import LocalLinks
-from pyredis_cluster.server.net.network import Network, ProtocolFactory
+from pyredis_cluster.server.net.network import MOST_RECEIVED_BYTES, Network, ProtocolFactory
 from pyredis_cluster.server.replication.stream import ReplicationStream
 from pyredis_cluster.testing.direct.loop import OpenLoop
 from pyredis_cluster.testing.direct.sockets import Address, ClientEnd, ServerEnd
 
 _CLIENT_PORTS: Final = range(10_000, 32_768)
 """The ports that clients seem to have. Systems give higher ones to real connections."""
-_MOST_BYTES: Final = 256 * 1024
-"""The most that a server reads at once."""
 _SENDERS: Final = (ReplicationStream, LocalLinks)
 """The classes whose callbacks pass a write on to the replicas."""
 
@@ -41,7 +39,7 @@ class DirectNetwork(Network):
         super().__init__(loop)
         self.open_loop = loop
         self._interrupted = interrupted
-        self._listeners: dict[Address, tuple[socket.socket, ProtocolFactory]] = {}
+        self._listeners: dict[Address, tuple[Accepting, ProtocolFactory]] = {}
         self._ports = itertools.cycle(_CLIENT_PORTS)
         self._ends: dict[int, ref[ServerEnd]] = {}
         """By port. Without callbacks, in which the exception of a signal's handler would get lost."""
@@ -49,11 +47,12 @@ class DirectNetwork(Network):
     def accept(
         self, listener: socket.socket, factory: ProtocolFactory, failed: Callable[[OSError], None]
     ) -> Accepting:
+        accepting = super().accept(listener, factory, failed)
         if listener.family != socket.AF_UNIX:
             address = listener.getsockname()[:2]
-            self._listeners[address] = listener, factory
+            self._listeners[address] = accepting, factory
             self.open_loop.networks[address] = self
-        return super().accept(listener, factory, failed)
+        return accepting
 
     def listen(self, *arguments: Any, local: bool = False) -> Accepting:
         return super().listen(*arguments, local=True)
@@ -68,8 +67,8 @@ class DirectNetwork(Network):
             raise RuntimeError("a client is used in the middle of a server's work, and would wait forever")
 
     def _pair(self, address: Address) -> ClientEnd | Literal[False]:
-        listener, factory = self._listeners[address]
-        if not self.open_loop.is_reading(listener) or drops_packets(listener):
+        accepting, factory = self._listeners[address]
+        if accepting.is_paused or accepting.listener is None or drops_packets(accepting.listener):
             return False
         port = next(port for port in self._ports if port not in self._ends or self._ends[port]() is None)
         near, far = socket.socketpair()
@@ -90,7 +89,9 @@ class DirectNetwork(Network):
         self._refuse_inside()
         if session is None or session.gate & GATE_FAULTS:
             return False  # A fault changes the reply at once, but a visit leaves long scripts to the loop.
-        return 0 < len(data) <= _MOST_BYTES and self.open_loop.visit(self._deliver, transport, served, data)
+        return 0 < len(data) <= MOST_RECEIVED_BYTES and self.open_loop.visit(
+            self._deliver, transport, served, data
+        )
 
     def _deliver(self, transport: Any, served: ServerEnd, data: bytes) -> bool:
         if not transport.is_reading():
@@ -115,7 +116,6 @@ class DirectNetwork(Network):
             self.open_loop.visit(self.open_loop.close_transport, transport)
 
     def close(self) -> None:
-        super().close()
         for address in self._listeners:
             if self.open_loop.networks.get(address) is self:
                 del self.open_loop.networks[address]

@@ -57,7 +57,6 @@ class SimulatedHost:
         self.server: Server | None = None
         """The running server, or None."""
         self.port = int(str(directives["port"]))
-        self._paused_until_s = 0.0
 
     @property
     def is_up(self) -> bool:
@@ -119,27 +118,18 @@ class SimulatedHost:
             self._world.network.end_process(self.address)
         self.disk.end_process()
         server, self.server = self.server, None
-        self._paused_until_s = 0.0
         server.stopping.fail()
 
     def pause(self, seconds: float) -> None:
         """Suspend the server for some seconds, as SIGSTOP does."""
-        # While MIGRATE runs, the server is frozen already. Do not pause it then, since the end of MIGRATE
-        # would end the pause, too.
-        if self.server is not None and (self._is_paused or not self.server.is_frozen):
+        if self.server is not None:
             self._world.note(self.address, f"-- paused for {seconds:.3f} s")
             self.server.freeze(seconds * 1000)
-            self._paused_until_s = max(self._paused_until_s, self._world.now_s + seconds)
-
-    @property
-    def _is_paused(self) -> bool:
-        return self._world.now_s < self._paused_until_s
 
     def resume(self) -> None:
         """End a pause, as SIGCONT does."""
-        if self.server is not None and self._is_paused:
-            self.server.freezer.thaw()
-        self._paused_until_s = 0.0
+        if self.server is not None:
+            self.server.thaw()
 
 
 class ConfiguredHost(SimulatedHost):

@@ -92,5 +92,5 @@ def test_clock_that_steps_back_delays_nothing(ticking: Ticking) -> None:
     # Set the wall clock back by an hour. The clock of the timers is not affected.
     real_now_ms = ticking.now_ms
     ticking.cron._now_ms = lambda: real_now_ms() - 3_600_000
-    ticking.advance(1100)
-    assert len(times) == 3
+    ticking.advance(1000)
+    assert len(times) == 2

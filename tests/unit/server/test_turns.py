@@ -1,0 +1,188 @@
+"""A server does its work in the order of a turn of Redis's event loop, above all after a pause."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import select
+import socket
+import ssl
+import sys
+
+import pytest
+
+from pyredis_cluster import Cluster
+from pyredis_cluster.server.tls.certificates import create_certificates
+from tests.support import virtual
+from tests.support.inloop import peer, serving, until
+from tests.support.ports import free_port
+from tests.support.wire import encode
+
+OK, PONG = b"+OK\r\n", b"+PONG\r\n"
+
+
+def client_hello():
+    outgoing = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), outgoing, False, "a").do_handshake()
+    return outgoing.read()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="relies on the order in which epoll reports sockets")
+@pytest.mark.both_loops
+@pytest.mark.parametrize("port", ["port", "tls-port"])
+@pytest.mark.parametrize("faults", ["no", "yes"])
+async def test_a_new_connection_is_read_at_the_start_of_the_next_turn(port, faults, tmp_path):
+    loop = asyncio.get_running_loop()
+    files = create_certificates(str(tmp_path)).directives
+    is_answered = loop.create_future()
+
+    def end_of_first_turn():
+        loop.remove_reader(last)
+        loop.call_soon(lambda: is_answered.set_result(select.select([client], [], [], 1)[0]))
+
+    async with serving(tls_port=free_port(), enable_fault_command=faults, **files) as server:
+        last, other = socket.socketpair()
+        with last, other, socket.create_connection(("127.0.0.1", server.config.integer(port))) as client:
+            client.sendall(b"PING\r\n" if port == "port" else client_hello())
+            other.close()
+            loop.add_reader(last, end_of_first_turn)
+            assert await is_answered
+
+
+@pytest.mark.both_loops
+@pytest.mark.parametrize("faults", ["no", "yes"])
+async def test_a_client_that_has_finished_sending_gets_all_replies(faults):
+    async with serving(enable_fault_command=faults) as server, peer(server) as client:
+        client.send(b"DEBUG SLEEP 0.01\r\n" + encode(["PING"]) * 5000)
+        client.writer.write_eof()
+        assert await client.read_to_end() == OK + PONG * 5000
+
+
+def test_requests_run_in_the_order_in_which_their_clients_began_to_wait():
+    async def scenario(world):
+        server = await world.serve()
+        third, second, first = [await world.peer(server) for _ in range(3)]
+        await first.call("PING")
+        server.freeze(10_000)
+        new = await world.peer(server)
+        for client in (new, first, second, first, third):
+            client.send("INCR", "n")
+            await asyncio.sleep(1)
+        replies = [await client.frame() for client in (first, first, second, third, new)]
+        assert replies == [b":%d\r\n" % number for number in range(1, 6)]
+
+    virtual.run(scenario)
+
+
+def test_a_replica_applies_earlier_writes_before_a_later_read():
+    async def scenario(world):
+        primary, replica = await world.serve(), await world.serve("10.0.0.2")
+        writer, reader = await world.peer(primary), await world.peer(replica)
+        await reader.call("REPLICAOF", "10.0.0.1", virtual.PORT)
+        await writer.call("WAIT", 1, 0)
+        await asyncio.sleep(2)
+        replica.freeze(5000)
+        for _ in range(2):
+            await writer.call("INCR", "n")
+            await asyncio.sleep(1)
+        assert await reader.call("GET", "n") == b"$1\r\n2\r\n"
+
+    virtual.run(scenario)
+
+
+def test_a_pipeline_lets_other_clients_in_after_16_kib():
+    async def scenario(world):
+        server = await world.serve()
+        bulk, other = await world.peer(server), await world.peer(server)
+        await other.call("PING")
+        server.freeze(5000)
+        for _ in range(1000):
+            bulk.send("INCR", "n")  # 21 bytes
+        await asyncio.sleep(1)
+        assert await other.call("GET", "n") == b"$3\r\n781\r\n"
+
+    virtual.run(scenario)
+
+
+@pytest.mark.parametrize(("connects_first", "reply"), [(True, b"+OK"), (False, b"-MOVED")])
+async def test_a_new_client_of_a_deposed_primary_competes_with_the_new_links(connects_first, reply):
+    async with Cluster(primaries=3, replicas_per_primary=1, node_timeout_ms=500) as cluster:
+        old = cluster.node_for("k")
+        old.pause()
+        if not connects_first:
+            await cluster.clock.advance(4)
+        async with peer(old.port) as client:
+            client.send(b"SET k lost\r\n")
+            if connects_first:
+                await cluster.clock.advance(4)
+            assert cluster.node_for("k") is not old
+            old.resume()
+            assert (await client.read()).startswith(reply)
+
+
+async def test_a_server_that_is_killed_in_a_pause_drops_its_input():
+    async with serving() as server, peer(server) as client:
+        await client.call("PING")
+        server.freeze(60_000)
+        client.send(b"SET k v\r\n")
+        assert await client.is_silent(0.01)
+        server.stopping.kill()
+        assert await client.read_to_end() == b""
+        await until(lambda: not server.clients.connections)
+        assert not server.state.keyspace.databases[0].values
+
+
+def test_a_pause_outlasts_a_migration():
+    async def scenario(world):
+        source, target = await world.serve(), await world.serve("10.0.0.2")
+        client = await world.peer(source)
+        await client.call("SET", "k", "v")
+        target.freeze(2000)
+        client.send("MIGRATE", "10.0.0.2", virtual.PORT, "k", 0, 5000)
+        await asyncio.sleep(1)
+        source.freeze(10_000)
+        await asyncio.sleep(9)
+        assert not client.data
+        assert await client.frame() == OK
+
+    virtual.run(scenario)
+
+
+def test_a_pause_makes_no_periodic_task_due():
+    async def scenario(world):
+        server, client, replica = await world.pair(min_replicas_to_write=1, min_replicas_max_lag=2)
+        await replica.full_sync()
+        await virtual.until(lambda: server.cron.runs == 12)
+        server.freeze(5000)
+        assert await client.call("SET", "k", "v") == OK
+
+    virtual.run(scenario)
+
+
+def test_one_tick_closes_only_a_few_idle_clients():
+    async def scenario(world):
+        server = await world.serve(timeout=2)
+        clients = [await world.peer(server) for _ in range(40)]
+        await clients[-1].call("PING")
+        server.freeze(5000)
+        for client in clients:
+            client.send("PING")
+        await asyncio.sleep(6)
+        assert sum(client.data == PONG for client in clients) == 35
+
+    virtual.run(scenario)
+
+
+@pytest.mark.parametrize("requests", [["BLPOP k 5"], ["CLIENT PAUSE 5000", "GET k"]])
+def test_a_waiting_client_is_idle_only_from_its_reply_on(requests):
+    async def scenario(world):
+        client = await world.peer(await world.serve(timeout=2))
+        for request in requests:
+            await client.call(*request.split())
+        await asyncio.sleep(1.5)
+        assert not client.is_closed
+        await asyncio.sleep(2)
+        assert client.is_closed
+
+    virtual.run(scenario)
