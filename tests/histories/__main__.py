@@ -8,6 +8,7 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor, as_completed
+from difflib import SequenceMatcher
 from pathlib import Path
 
 from tests.histories.comparison import Difference, Record, play, repeatable
@@ -23,6 +24,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--version", nargs="+", default=["7.2", "8.6", "valkey-9.1"])
     parser.add_argument("--steps", type=int, default=25, help="the length of a history")
     parser.add_argument("--jobs", type=int, default=9, help="the number of parallel histories")
+    parser.add_argument("--replays", type=int, default=3, help="how often a difference must come back")
     parser.add_argument("--keep", type=Path, help="save each history's steps and logs in this directory")
     parser.add_argument("--script", type=Path, help="play the steps in this file, with the seed's directives")
     return parser.parse_args()
@@ -32,9 +34,14 @@ def _describe(record: Record, differences: list[Difference], verdict: str) -> li
     """The lines that show the first step with one of these differences."""
     first = differences[0].step
     lines = [f"  {verdict} in step {first + 1}: {record.steps[first]}"]
-    for step, (node, subject), real, ours in differences:
+    for step, (node, subject), *results in differences:
         if step == first:
-            lines += [f"    node {node}, {subject}", f"      real: {real}", f"      ours: {ours}"]
+            real, ours = (result.split(" | ") if result else [] for result in results)
+            lines.append(f"    node {node}, {subject}")
+            for kind, start, end, our_start, our_end in SequenceMatcher(None, real, ours).get_opcodes():
+                if kind != "equal":
+                    lines += [f"      real: {part}" for part in real[start:end]]
+                    lines += [f"      ours: {part}" for part in ours[our_start:our_end]]
     return lines
 
 
@@ -55,7 +62,7 @@ def _compare(seed: int, topology: str, version: str, args: argparse.Namespace) -
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in (record.logs | {"steps.txt": "\n".join(record.steps) + "\n"}).items():
             (directory / name).write_text(text)
-    differences = repeatable(record, replay)
+    differences = repeatable(record, replay, args.replays)
     compared, in_full = record.compared_steps()
     lines = [f"{topology} {version} seed {seed}: {compared} steps compared, {in_full} of them in full"]
     if noise := [each for each in record.differences() if each not in differences]:

@@ -15,7 +15,6 @@ from tests.histories.deployment import Deployment
 from tests.histories.view import DECISIVE, Fact, View, view_of
 from tests.support.servers import our_program, real_program
 
-_REPLAYS = 3
 _PATIENCE_S = 5.0
 """How long deployments may take to agree. An election is repeated after four node timeouts."""
 _SETTLE_LIMIT_S = 12.0
@@ -110,10 +109,10 @@ def play(topology: str, version: str, options: str, next_step: Callable[[View], 
     return record
 
 
-def repeatable(record: Record, replay: Callable[[list[str]], Record]) -> list[Difference]:
+def repeatable(record: Record, replay: Callable[[list[str]], Record], times: int) -> list[Difference]:
     """The differences that none of several replays refutes."""
     differences = record.differences()
-    for _ in range(_REPLAYS):
+    for _ in range(times):
         if differences:
             again = replay(record.steps[: differences[-1].step + 1])
             differences = [each for each in differences if not again.refutes(each)]

@@ -29,6 +29,8 @@ from tests.support.wire import ConnectionClosedError, RawClient, encode
 
 NODE_COUNTS = {"replication": 3, "sentinel": 6, "cluster": 6}
 SENTINELS = (3, 4, 5)
+LEADER = 3
+"""Only this sentinel can reach its quorum, and it corrects roles first, or chance would choose one."""
 CLOSED = b"+(closed)\r\n"
 
 _REPLY_LIMIT_S = 0.5
@@ -37,7 +39,7 @@ _SERVER_OPTIONS = (
     "--repl-ping-replica-period 3600 --repl-timeout 7200 --repl-diskless-sync-delay 0 --shutdown-timeout 1"
     " --notify-keyspace-events EA --cluster-node-timeout 1000"
 )
-_SENTINEL_PACE = "SENTINEL DEBUG info-period 300 ping-period 200 publish-period 200 tilt-period 500"
+_SENTINEL_PACE = "SENTINEL DEBUG info-period 300 ping-period 200 tilt-period 500"
 
 
 class Deployment(ExitStack):
@@ -86,11 +88,10 @@ class Deployment(ExitStack):
             nodes = [NewNode("127.0.0.1", port, port + BUS_OFFSET) for port in ports]
             return {"server.conf": "", "nodes.conf": initial_nodes_confs(nodes, 3, random.Random(0))[node]}
         if self.is_sentinel(node):
-            # Only the first sentinel can reach its quorum, so that chance does not choose the leader.
             lines = [
-                f"sentinel monitor main 127.0.0.1 {ports[0]} {2 if node == SENTINELS[0] else 4}",
+                f"sentinel monitor main 127.0.0.1 {ports[0]} {2 if node == LEADER else 4}",
                 "sentinel down-after-milliseconds main 1000",
-                "sentinel failover-timeout main 3000",
+                f"sentinel failover-timeout main {2000 if node == LEADER else 600_000}",
             ]
         else:
             lines = [f"replica-priority {node + 1}", f"replicaof 127.0.0.1 {ports[0]}" if node else ""]
@@ -98,7 +99,7 @@ class Deployment(ExitStack):
 
     def _prepare(self, node: int) -> None:
         if self.is_sentinel(node):
-            self.ask(node, _SENTINEL_PACE)
+            self.ask(node, f"{_SENTINEL_PACE} publish-period {200 if node == LEADER else 1000}")
 
     def play(self, step: str, client: str) -> None:
         """Run the actions of a step. Requests that name no bystander use connections named `client`."""

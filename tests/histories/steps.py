@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 
 from pyredis_cluster.protocol.slots import key_slot
-from tests.histories.deployment import NODE_COUNTS, SENTINELS
+from tests.histories.deployment import LEADER, NODE_COUNTS, SENTINELS
 from tests.histories.view import View
 
 _TAGS = ("{b}", "{c}", "{a}")
@@ -93,7 +93,8 @@ class Author:
             wait = f"WAIT {1 if self._is_cluster else 2} 0"
             actions = [f"{at} MSET {tag}string 0 {tag}other 0, {wait}" for at, tag in enumerate(self._tags)]
             if self._topology == "sentinel":
-                actions += [f"{node} @events PSUBSCRIBE *" for node in SENTINELS]
+                actions += [f"{node} @switch SUBSCRIBE +switch-master" for node in SENTINELS]
+                actions.append(f"{LEADER} @events PSUBSCRIBE *")
             return "; ".join([*actions, self._bystanders(12)])
         weights = {
             self._requests: 7,
@@ -163,7 +164,9 @@ class Author:
             return self._requests()
         faults = [("kill", "start"), ("stop", "continue")] * 2 + [("terminate", "start")]
         if node in self._servers:
-            faults += [("CLIENT PAUSE 600000 WRITE", "CLIENT UNPAUSE")] * 2
+            # Sentinels never come to rest while a server holds their hellos.
+            pause_ms = 500 if self._topology == "sentinel" else 600_000
+            faults += [(f"CLIENT PAUSE {pause_ms} WRITE", "CLIENT UNPAUSE")] * 2
             faults += [("SHUTDOWN SAVE", "start")]
         fault, repair = self._random.choice(faults)
         self._repairs.append(f"{node} {repair}")
@@ -183,7 +186,7 @@ class Author:
             return f"{node} CLUSTER FAILOVER{self._pick(['', '', ' FORCE', ' TAKEOVER'])}"
         if self._topology == "sentinel":
             option = self._pick(["", " COORDINATED" * self._is_valkey])
-            return f"{SENTINELS[0]} SENTINEL FAILOVER main{option}"
+            return f"{LEADER} SENTINEL FAILOVER main{option}"
         if "no-failover" not in self._view.get((primary, "links"), ""):
             return f"{primary} FAILOVER ABORT"
         replica = self._random.choice([replica, self._server("", besides=primary)])

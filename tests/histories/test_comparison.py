@@ -27,4 +27,4 @@ def test_facts_on_which_real_servers_disagree_are_not_compared(subject, compared
 @pytest.mark.parametrize(("last", "stands"), [("aab", True), ("aac", True), ("aaa", False), ("abb", False)])
 def test_one_replay_can_show_that_a_difference_is_noise(last, stands):
     replays = iter([record("aab"), record(), record(last)])
-    assert bool(repeatable(record("aab"), lambda _: next(replays))) == stands
+    assert bool(repeatable(record("aab"), lambda _: next(replays), 3)) == stands

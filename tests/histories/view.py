@@ -34,8 +34,9 @@ def view_of(deployment: Deployment) -> View:
     for (node, client), frames in deployment.received().items():
         lines = [_text(parse(frame)) for frame in frames]
         if client.startswith("@events"):
-            # A sentinel visits instances in the order of a hash table, and counts votes as they arrive.
-            facts[node, client] = [re.sub(r"#quorum \d", "#quorum n", line) for line in lines]
+            # A sentinel visits instances in the order of a hash table, counts votes as they arrive, and
+            # repeats its attempts.
+            facts[node, client] = list({re.sub(r"#quorum \d", "#quorum n", line) for line in lines})
         else:
             facts[node, client] = [" | ".join(lines)]
 
