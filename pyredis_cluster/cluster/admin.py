@@ -91,8 +91,10 @@ def replicate(state: ClusterState, node_id: str, *, has_keys: bool) -> None:
         raise CommandError("ERR I can only replicate a master, not a replica.")
     if me.is_primary and (me.slot_count or has_keys):
         raise CommandError("ERR To set a master the node must be empty and without assigned slots.")
+    if state.settings.is_valkey and primary is me.primary:
+        return
     become_replica_of(state, primary)
-    if state.settings.is_valkey:
+    if state.settings.is_valkey and not state.settings.announces_new_primary:
         broadcast_pong(state)
 
 
@@ -154,7 +156,8 @@ def reset(state: ClusterState, *, hard: bool) -> None:
     caller has checked that there are no keys.
     Source: clusterReset.
     """
-    me = state.myself
+    me, settings = state.myself, state.settings
+    leaves = settings.reset_replica_leaves_shard if me.is_replica else settings.reset_primary_leaves_shard
     if me.is_replica:
         become_primary(state, me)
         state.out.emit(DataDropped())
@@ -170,7 +173,7 @@ def reset(state: ClusterState, *, hard: bool) -> None:
         state.out.log("notice", "configEpoch set to 0 via CLUSTER RESET HARD")
         state.change_my_id()
         state.out.log("notice", f"Node hard reset, now I'm {me.node_id}")
-    state.join_shard(me, me.shard_id)
+    state.join_shard(me, state.random_id() if leaves else me.shard_id)
     state.out.save_config(fsync=True)
     state.out.update_state = True
 

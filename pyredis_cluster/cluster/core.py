@@ -199,14 +199,15 @@ class ClusterCore:
             me.hostname, me.human_nodename = names
             state.out.save_config()
 
-    def ready(self) -> Ready:
+    def ready(self, *, updates_health: bool = True) -> Ready:
         """Return what the server must do (save, send, connect …) after the calls since the last `ready`.
 
+        Without `updates_health`, the cluster state stays ok or fail until a later call.
         Source: clusterBeforeSleep.
         """
         state = self.state
         out = state.out
-        if out.update_state:
+        if out.update_state and updates_health:
             update_health(state)
         ready = out.ready
         if out.released_slots:

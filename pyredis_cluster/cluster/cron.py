@@ -6,10 +6,10 @@ from typing import Final
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.election import consider_failover
-from pyredis_cluster.cluster.failure import agree_on_failure, become_suspected
+from pyredis_cluster.cluster.failure import agree_on_failure, become_suspected, can_report
 from pyredis_cluster.cluster.health import update_health
 from pyredis_cluster.cluster.manual_failover import go_on_with_manual_failover
-from pyredis_cluster.cluster.node import KnownNode
+from pyredis_cluster.cluster.node import KnownNode, Link
 from pyredis_cluster.cluster.replica_migration import consider_migration
 from pyredis_cluster.cluster.roles import follow_primary
 from pyredis_cluster.cluster.sending import send_ping
@@ -46,6 +46,8 @@ def tick(state: ClusterState) -> None:
     for node in list(state.nodes.values()):
         if node.link is None or node.flags & wire.HANDSHAKE:
             _reconnect(state, node)
+        elif state.settings.meets_again:
+            _meet_again(state, node, node.link)
     _ping_random_node(state)
     now_ms = state.now_ms
     suspected = False
@@ -75,11 +77,25 @@ def _reconnect(state: ClusterState, node: KnownNode) -> None:
     """Connect to a node without a link; delete a node whose handshake has timed out."""
     if node.flags & (wire.MYSELF | wire.NOADDR):
         return
-    handshake_ms = max(state.settings.node_timeout_ms, _MIN_HANDSHAKE_MS)
-    if node.in_handshake and state.now_ms - node.created_ms > handshake_ms:
+    if node.in_handshake and state.now_ms - node.created_ms > _handshake_ms(state):
         state.delete_node(node)
     elif node.link is None and not state.settings.skips_reconnecting:
         state.open_link(node)
+
+
+def _meet_again(state: ClusterState, node: KnownNode, link: Link) -> None:
+    """Send MEET to a node that answers but opens no link of its own, because it has forgotten this node."""
+    if node.inbound_link is not None:
+        node.met_ms = state.now_ms
+        return
+    is_due = state.now_ms - max(node.met_ms, node.created_ms) > _handshake_ms(state)
+    if is_due and node.accepts_repeated_meet and not node.flags & (wire.PFAIL | wire.FAIL):
+        node.met_ms = state.now_ms
+        send_ping(state, link, MessageType.MEET)
+
+
+def _handshake_ms(state: ClusterState) -> int:
+    return max(state.settings.node_timeout_ms, _MIN_HANDSHAKE_MS)
 
 
 def _ping_random_node(state: ClusterState) -> None:
@@ -123,7 +139,7 @@ def _watch(state: ClusterState, node: KnownNode, now_ms: int) -> bool:
         return False
     if silence_ms <= timeout_ms or state.settings.suspects_nobody or not become_suspected(node):
         return False
-    if state.size == 1 and state.myself.is_primary:
+    if (state.size == 1 or state.settings.fails_promptly) and can_report(state, state.myself):
         # The quorum for FAIL is normally checked when a failure report of another primary arrives. If only
         # one primary has slots, no such report arrives, so check the quorum here.
         agree_on_failure(state, node)

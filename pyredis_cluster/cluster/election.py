@@ -5,6 +5,9 @@ the failure first. It waits one more second for each replica of the same primary
 fails unless the majority of the primaries has voted within two node timeouts (at least two seconds). A new
 election can start after twice that timeout. Each primary votes once per epoch, so at most one replica wins an
 epoch.
+
+Redis keeps the record of an election that it has won. If the node has to fail over again within the timeout,
+it wins with the old votes and the old epoch, which the other nodes reject. Valkey starts over.
 """
 
 from __future__ import annotations
@@ -15,10 +18,12 @@ from pyredis_cluster.cluster import wire
 from pyredis_cluster.cluster.candidacy import Candidacy
 from pyredis_cluster.cluster.health import update_health
 from pyredis_cluster.cluster.node import KnownNode
+from pyredis_cluster.cluster.ownership import claim_loaded_keys
 from pyredis_cluster.cluster.roles import become_primary, end_manual_failover
 from pyredis_cluster.cluster.sending import broadcast, broadcast_pong
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
+from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _STEP_MS: Final = 500
 _STEPS_PER_RANK: Final = 2
@@ -91,12 +96,19 @@ def replace_primary(state: ClusterState) -> None:
     assert former is not None
     become_primary(state, me)
     state.take_slots(me, former.slot_bits())
-    # Start from an empty record: votes for the election that has ended must not count in the next one.
-    state.candidacy = Candidacy()
+    if state.settings.checks_keys_on_promotion:
+        claim_loaded_keys(state, filter(state.keys_in_slot, range(SLOT_COUNT)))
     update_health(state)
     state.out.save_config(fsync=True)
     broadcast_pong(state)
     end_manual_failover(state)
+
+
+def forget_elections(state: ClusterState) -> None:
+    """End the waiting times after this node's last election and votes. No command of Redis does that."""
+    state.candidacy = Candidacy()
+    for node in state.nodes.values():
+        node.voted_ms = 0
 
 
 def _has_reason(state: ClusterState) -> bool:
@@ -134,13 +146,15 @@ def _quorum(state: ClusterState) -> int:
 
 
 def _rank(state: ClusterState) -> int:
+    """How many replicas of the same primary have more data. In Valkey, the lower id wins a tie."""
     primary = state.myself.primary
     assert primary is not None
-    mine = state.repl_offset()
+    me, mine = state.myself, state.repl_offset()
     return sum(
-        1
+        replica.repl_offset > mine
+        or (state.settings.is_valkey and replica.repl_offset == mine and replica.node_id < me.node_id)
         for replica in primary.replicas
-        if replica is not state.myself and not replica.flags & wire.NOFAILOVER and replica.repl_offset > mine
+        if replica is not me and not replica.flags & wire.NOFAILOVER
     )
 
 

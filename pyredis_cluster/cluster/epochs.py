@@ -6,6 +6,7 @@ Then the one with the smaller node id takes a new epoch.
 
 from __future__ import annotations
 
+from pyredis_cluster.cluster.candidacy import Candidacy
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.state import ClusterState
 
@@ -17,6 +18,8 @@ def note_epochs(state: ClusterState, sender: KnownNode, current_epoch: int, conf
     if config_epoch > sender.config_epoch:
         sender.config_epoch = config_epoch
         state.save_claims_of(sender)
+        if state.settings.restarts_elections and 0 < state.candidacy.epoch <= config_epoch:
+            state.candidacy = Candidacy()  # the election can no longer be won
 
 
 def bump_without_consensus(state: ClusterState) -> bool:

@@ -61,6 +61,11 @@ def undo_failure(state: ClusterState, node: KnownNode) -> None:
     _changed(state)
 
 
+def can_report(state: ClusterState, node: KnownNode) -> bool:
+    """Whether the suspicions of `node` count: it must be a primary, in Valkey one with slots."""
+    return node.is_primary and (node.slot_count > 0 or not state.settings.is_valkey)
+
+
 def add_report(state: ClusterState, node: KnownNode, reporter: KnownNode) -> None:
     """Record that `reporter` considers `node` suspected or failed; set FAIL if the majority agrees now."""
     if node.is_failed and state.settings.counts_failures:
@@ -91,7 +96,7 @@ def agree_on_failure(state: ClusterState, node: KnownNode) -> None:
     """
     if not node.is_suspected:
         return
-    votes = count_reports(state, node) + state.myself.is_primary
+    votes = count_reports(state, node) + can_report(state, state.myself)
     if votes < state.size // 2 + 1:
         return
     state.out.log(

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from pyredis_cluster.cluster import wire
+from pyredis_cluster.cluster.demotion import handle_demotion
 from pyredis_cluster.cluster.epochs import resolve_collision
 from pyredis_cluster.cluster.failure import (
     add_report,
+    become_failed,
     become_reachable,
+    can_report,
     count_reports,
     printable,
     withdraw_report,
 )
 from pyredis_cluster.cluster.messages import Extensions, Gossip, GossipEntry, Header
 from pyredis_cluster.cluster.node import KnownNode, Link, is_node_id
-from pyredis_cluster.cluster.ownership import handle_claims
+from pyredis_cluster.cluster.ownership import follow_grand_primary, handle_claims
 from pyredis_cluster.cluster.roles import become_primary, become_replica, follow_primary
-from pyredis_cluster.cluster.sending import send_ping
+from pyredis_cluster.cluster.sending import broadcast_fail, send_ping
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 
@@ -47,9 +50,8 @@ def handle_gossip(
         link.node.pong_received_ms = state.now_ms
         link.node.ping_sent_ms = 0
         become_reachable(state, link.node)
-    if sender is None:
+    if sender is None or not _update_role(state, sender, header):
         return
-    _update_role(state, sender, header)
     handle_claims(state, sender, header)
     if state.myself.is_primary and sender.is_primary and header.config_epoch == state.myself.config_epoch:
         resolve_collision(state, sender)
@@ -89,14 +91,21 @@ def update_address(state: ClusterState, node: KnownNode, link: Link, header: Hea
 
 
 def update_shard_id(state: ClusterState, node: KnownNode, shard_id: str) -> None:
-    """Store the shard id of `node`. If `node` is this node's primary, this node joins the same shard."""
-    if node.shard_id != shard_id:
-        state.join_shard(node, shard_id)
-        state.out.save_config_soon()
-    me = state.myself
-    if me.primary is node and me.shard_id != shard_id:
-        state.join_shard(me, shard_id)
-        state.out.save_config(fsync=True)
+    """Store the shard id that `node` announces, unless it is a replica, which has the id of its primary.
+
+    The replicas of `node` join the shard, too. In Valkey, only this node does.
+    """
+    settings, me = state.settings, state.myself
+    is_checked = settings.checks_replica_claims or not settings.is_valkey
+    if is_checked and node.primary is not None and shard_id != node.primary.shard_id:
+        return
+    for each in (node, *node.replicas):
+        if each.shard_id != shard_id and (each in (node, me) or not settings.is_valkey):
+            state.join_shard(each, shard_id)
+            if each is me:
+                state.out.save_config(fsync=True)
+            else:
+                state.out.save_config_soon()
 
 
 def _answer(state: ClusterState, link: Link, sender: KnownNode | None, header: Header, body: Gossip) -> None:
@@ -178,15 +187,31 @@ def _is_right_peer(state: ClusterState, link: Link, sender: KnownNode | None, he
     node.ip = ""
     node.tcp_port = node.tls_port = node.bus_port = 0
     state.drop_link(link)
+    if state.settings.fails_promptly and not node.is_failed:
+        # A node without an address is never pinged, so in Redis it never fails, and no replica takes over.
+        become_failed(state, node)
+        broadcast_fail(state, node)
     state.out.save_config_soon()
     return False
 
 
-def _update_role(state: ClusterState, sender: KnownNode, header: Header) -> None:
-    if header.primary:
-        become_replica(state, sender, state.lookup(header.primary))
-    else:
+def _update_role(state: ClusterState, sender: KnownNode, header: Header) -> bool:
+    """Record the role that `sender` announces. Returns False if the message is outdated, and is dropped."""
+    if not header.primary:
         become_primary(state, sender)
+        return True
+    primary = state.lookup(header.primary)
+    if sender.is_primary and not handle_demotion(state, sender, primary, header.config_epoch):
+        return False
+    stays_in_shard = primary is not None and primary.is_primary and primary.shard_id == sender.shard_id
+    become_replica(state, sender, primary)
+    # Redis remains the replica of a demoted primary if that node's message overtakes its successor's. We
+    # deviate, because such a shard never becomes ready.
+    if state.settings.is_valkey or (
+        stays_in_shard and sender is state.myself.primary and not sender.slot_count
+    ):
+        follow_grand_primary(state)
+    return True
 
 
 def _hear(state: ClusterState, sender: KnownNode | None, entry: GossipEntry) -> None:
@@ -202,10 +227,10 @@ def _hear(state: ClusterState, sender: KnownNode | None, entry: GossipEntry) -> 
     if node is state.myself:
         return
     bad = entry.flags & (wire.FAIL | wire.PFAIL)
-    if sender is not None and (bad or node.failure_reports) and sender.is_primary:
-        if bad:
+    if sender is not None and (bad or node.failure_reports):
+        if bad and can_report(state, sender):
             add_report(state, node, sender)
-        else:
+        elif not bad and (sender.is_primary or state.settings.is_valkey):
             withdraw_report(state, node, sender)
     if bad:
         return
@@ -230,6 +255,8 @@ def _follow_move(state: ClusterState, node: KnownNode, entry: GossipEntry) -> No
         state.drop_link(node.link)
     node.ip, node.tcp_port, node.tls_port, node.bus_port = address
     node.flags &= ~wire.NOADDR
+    if state.settings.is_valkey and state.myself.primary is node:
+        follow_primary(state)
 
 
 def _hear_of_new_node(state: ClusterState, entry: GossipEntry) -> None:

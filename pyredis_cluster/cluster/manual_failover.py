@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.cluster.candidacy import ManualFailover
+from pyredis_cluster.cluster.candidacy import Candidacy, ManualFailover
 from pyredis_cluster.cluster.election import consider_failover, replace_primary
 from pyredis_cluster.cluster.epochs import bump_without_consensus
 from pyredis_cluster.cluster.messages import Header
@@ -47,7 +47,7 @@ def fail_over(state: ClusterState, *, force: bool, takeover: bool) -> None:
         replace_primary(state)
     elif force:
         state.out.log("notice", "Forced failover user request accepted.")
-        manual.can_start = True
+        _allow_start(state, manual)
     else:
         state.out.log("notice", "Manual failover user request accepted.")
         send(state, primary.link, MessageType.MFSTART)
@@ -89,6 +89,12 @@ def go_on_with_manual_failover(state: ClusterState) -> None:
         state.out.log("warning", "Manual failover timed out.")
         end_manual_failover(state)
     elif manual.primary_offset == state.repl_offset() and not manual.can_start:
-        manual.can_start = True
+        _allow_start(state, manual)
         state.out.log("notice", "All master replication stream processed, manual failover can start.")
         consider_failover(state)
+
+
+def _allow_start(state: ClusterState, manual: ManualFailover) -> None:
+    manual.can_start = True
+    if state.settings.restarts_elections:
+        state.candidacy = Candidacy()

@@ -76,6 +76,8 @@ class KnownNode:
     data_received_ms: int = 0
     fail_ms: int = 0
     voted_ms: int = 0
+    # When the node last had a link to this one, or was sent a MEET for lack of one. Only kept in Valkey.
+    met_ms: int = 0
     # Since when the node is an orphaned primary, one without a working replica (see `replica_migration`).
     # 0 if it is not orphaned.
     orphaned_ms: int = 0
@@ -92,6 +94,7 @@ class KnownNode:
     # Whether the node runs Valkey. None until it has sent a PING or PONG, and always None if this server
     # emulates Redis 7.2 or older.
     is_valkey: bool | None = None
+    accepts_repeated_meet: bool = False
 
     @property
     def is_primary(self) -> bool:

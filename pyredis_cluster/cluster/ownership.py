@@ -100,7 +100,7 @@ def _save_taking(state: ClusterState, claimant: KnownNode, taken: int) -> None:
 
 
 def claim_loaded_keys(state: ClusterState, slots: Iterable[int]) -> None:
-    """Adapt the slot table to the loaded keys, which are in `slots`. Call this before the first tick.
+    """Adapt the slot table to the loaded keys, which are in `slots`.
 
     This node takes slots without owner and marks slots of other nodes as importing, so that their keys can be
     read and moved; Valkey deletes these keys instead. A replica changes nothing.
@@ -142,20 +142,22 @@ def _settle_loss(
     replaced = bool(lost_by_us) and my_primary is not None and my_primary.slot_count == 0
     if replaced and (state.settings.allow_replica_migration or took_all):
         _follow(state, claimant, "Configuration change detected. Reconfiguring myself as a replica of")
-    elif (grand_primary := _grand_primary(state)) is not None:
-        why = "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster"
-        _follow(state, grand_primary, why)
-    elif lost_with_keys:
-        state.out.emit(SlotsLost(tuple(lost_with_keys)))
+    elif not follow_grand_primary(state) and lost_with_keys:
+        keeps_keys = replaced and state.settings.is_valkey and not state.settings.drops_keys_of_last_slot
+        if not keeps_keys:
+            state.out.emit(SlotsLost(tuple(lost_with_keys)))
 
 
-def _grand_primary(state: ClusterState) -> KnownNode | None:
+def follow_grand_primary(state: ClusterState) -> bool:
+    """If this node's primary has become a replica, follow that node's primary. Returns whether it did."""
     primary = state.myself.primary
-    # Return the primary of this node's primary. After CLUSTER FAILOVER TAKEOVER, two nodes may be replicas of
-    # each other; return None in that case, because only the administrator can resolve the cycle.
-    if primary is None or primary.primary is state.myself:
-        return None
-    return primary.primary
+    grand_primary = primary.primary if primary is not None else None
+    # After CLUSTER FAILOVER TAKEOVER, two nodes may be replicas of each other. Only the administrator can
+    # resolve that cycle.
+    if grand_primary is None or grand_primary is state.myself or not state.settings.follows_slots:
+        return False
+    _follow(state, grand_primary, "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster")
+    return True
 
 
 def _follow(state: ClusterState, primary: KnownNode, why: str) -> None:

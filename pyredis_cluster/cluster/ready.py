@@ -31,17 +31,16 @@ class SlotsLost(NamedTuple):
 
 
 class SlotsReleased(NamedTuple):
-    """Slots that have lost or changed their owner.
+    """Slots that have lost or changed their owner, or whose shard this replica has left.
 
-    The server ends the subscriptions to their shard channels, and redirects clients that are blocked on their
-    keys.
+    The server ends the subscriptions to their shard channels.
     """
 
     slots: tuple[int, ...]
 
 
 class StateChanged(NamedTuple):
-    """The cluster state has become ok or fail. The server then redirects blocked clients if necessary."""
+    """The cluster state has become ok or fail. The server's next tick then checks blocked clients."""
 
     ok: bool
 

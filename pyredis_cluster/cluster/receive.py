@@ -40,6 +40,8 @@ def receive(state: ClusterState, link: Link, message: Message, size: int = 0) ->
             # others that the sender owns its former slots with that epoch, as Redis does. PING and PONG need
             # no such check, because they also update the sender's role in the table.
             is_own = not (sender.is_primary and header.primary) or isinstance(body, Gossip)
+            if header.primary and state.settings.is_valkey:
+                is_own = False  # Valkey never takes a config epoch from a replica
             note_epochs(state, sender, header.current_epoch, header.config_epoch if is_own else 0)
             sender.repl_offset = header.offset
             note_standstill(state, sender, header)

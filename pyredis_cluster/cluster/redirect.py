@@ -52,6 +52,7 @@ class Query(NamedTuple):
     count_missing: Callable[[], tuple[int, int]] = lambda: (0, 0)
     advertised: AdvertisedAddresses = AS_ANNOUNCED
     crosses_databases: bool = False
+    is_exec: bool = False
 
 
 _DOWN = Redirection(Redirect.CLUSTERDOWN, b"CLUSTERDOWN The cluster is down")
@@ -134,7 +135,8 @@ def _refusal_while_down(state: ClusterState, query: Query) -> Redirection | None
         return None if settings.allow_pubsubshard_when_down else _DOWN
     if not settings.allow_reads_when_down:
         return _DOWN
-    return _DOWN_FOR_WRITES if query.is_write else None
+    # Redis looks at the flags of EXEC itself here, so writes that were queued in time still run.
+    return _DOWN_FOR_WRITES if query.is_write and not query.is_exec else None
 
 
 def _redirect_open_slot(
@@ -151,10 +153,9 @@ def _redirect_open_slot(
         return False, _TRY_AGAIN
     if query.is_migrate:
         return True, None
-    # Shard channels stay with the owner while the keys are migrated. So decide as for a slot that is not
-    # being moved.
-    if query.is_shard_pubsub:
-        return False, None
+    # Shard channels stay with the owner while the keys are migrated, so they are never missing.
+    if query.is_shard_pubsub and not query.is_exec:
+        return slot in state.importing_from and query.session_is_asking, None
     target = state.migrating_to.get(slot) if owner is state.myself.slot_owner else None
     if target is not None:
         existing, missing = query.count_missing()

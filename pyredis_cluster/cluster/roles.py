@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.cluster import wire
+from pyredis_cluster.cluster import bitmap, wire
+from pyredis_cluster.cluster.candidacy import Candidacy
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.ready import FollowPrimary, ResumeWrites, StopFollowing
+from pyredis_cluster.cluster.sending import broadcast_pong
 from pyredis_cluster.cluster.state import ClusterState
 
 
@@ -29,11 +31,10 @@ def become_primary(state: ClusterState, node: KnownNode) -> None:
 def become_replica(state: ClusterState, node: KnownNode, primary: KnownNode | None) -> None:
     """Record that another node is a replica of `primary`, or of an unknown primary if `primary` is None.
 
-    A former primary loses its slots, which another node will claim.
+    The module `demotion` decides about the slots of a former primary.
     """
     assert node is not state.myself
     if node.is_primary:
-        state.delete_slots_of(node)
         node.flags = node.flags & ~(wire.PRIMARY | wire.MIGRATE_TO) | wire.REPLICA
         state.out.save_config_soon()
         state.out.update_state = True
@@ -55,11 +56,17 @@ def become_replica_of(state: ClusterState, primary: KnownNode) -> None:
     if me.is_primary:
         me.flags = me.flags & ~(wire.PRIMARY | wire.MIGRATE_TO) | wire.REPLICA
     elif me.primary is not None:
+        if state.settings.leaves_shard_channels and me.primary is not primary:
+            state.out.released_slots.update(bitmap.bits(me.primary.slot_bits()))
         state.remove_replica(me.primary, me)
     state.add_replica(primary, me)
     state.join_shard(me, primary.shard_id)
     follow_primary(state)
     end_manual_failover(state)
+    if state.settings.is_valkey:
+        state.candidacy = Candidacy()
+    if state.settings.announces_new_primary:
+        broadcast_pong(state)
     state.out.save_config(fsync=True)
     state.out.update_state = True
 

@@ -84,14 +84,46 @@ class ClusterSettings:
     """Whether CLUSTER INFO counts failing nodes, and failure reports about FAIL nodes are ignored."""
     counts_bytes: bool = False
     shows_shard_id: bool = False
-    finds_shard_slots: bool = False
-    """Whether CLUSTER SHARDS takes a shard's slots from the node with the most, not from its first node."""
     refuses_own_marks: bool = False
     """Whether CLUSTER SETSLOT MIGRATING and IMPORTING reject this node's own id."""
     ranks_failed_shards: bool = False
     """Whether shards that fail together hold their elections one after the other."""
     scales_election_delay: bool = False
     """Whether the delay before an election shrinks with the node timeout."""
+    follows_slots: bool = True
+    """Whether a replica of a replica, or a node that SETSLOT leaves without slots, follows their owner."""
+    has_shard_ids: bool = True
+    """Whether shards have ids. Without them, a shard is a primary and its current replicas."""
+    propagates_lost_keys: bool = True
+    """Whether deleting the keys of a lost slot reaches replicas, the AOF, WATCH and client-side caches."""
+    routes_queued_channels: bool = True
+    """Whether EXEC tells shard channels from keys."""
+    leaves_shard_channels: bool = False
+    """Whether a replica that moves to another shard ends the subscriptions to the old shard's channels."""
+    announces_new_primary: bool = False
+    """Whether a node tells all others at once that it has a new primary."""
+    restarts_elections: bool = False
+    """Whether CLUSTER FAILOVER, or another node that takes the epoch, starts an election over."""
+    fails_promptly: bool = False
+    """Whether a node can be marked as FAIL without a new report: on a timeout, or for a changed id."""
+    meets_again: bool = False
+    """Whether a known node that opens no link to this one, as after CLUSTER RESET SOFT, gets a MEET."""
+    checks_replica_claims: bool = False
+    """Whether Valkey checks the epoch and the shard id that a replica sends against its primary's."""
+    drops_keys_of_last_slot: bool = False
+    """Whether Valkey deletes the keys of a primary that has lost all slots, but stays a primary."""
+    hands_over_shard: bool = False
+    """Whether Valkey gives the slots and migrations of a demoted primary to its successor at once."""
+    corrects_candidates: bool = False
+    """Whether a replica that asks for votes with outdated slots gets an UPDATE."""
+    checks_keys_on_promotion: bool = False
+    """Whether a promoted replica deletes its keys in the slots of other shards."""
+    reset_replica_leaves_shard: bool = False
+    """Whether CLUSTER RESET SOFT gives a replica a new shard id."""
+    reset_primary_leaves_shard: bool = False
+    """Whether CLUSTER RESET SOFT gives a primary a new shard id."""
+    drops_late_demotions: bool = False
+    """Whether a message that a primary has sent before its promotion is dropped as a whole."""
 
     @property
     def listen_port(self) -> int:

@@ -47,7 +47,7 @@ def follow_shard(state: ClusterState, sender: KnownNode, header: Header) -> None
         for slot in sorted(state.not_claimed & state.importing_from.keys()):
             if state.importing_from[slot] is state.slots[slot] is sender:
                 assign(state, slot, me.node_id)
-    if not me.slot_owner.slot_count and _has_replaced(sender, me.slot_owner):
+    if not me.slot_owner.slot_count and not sender.slot_count and _has_replaced(sender, me.slot_owner):
         become_replica_of(state, sender)
 
 

@@ -63,7 +63,8 @@ def assign(state: ClusterState, slot: int, node_id: str) -> None:
         state.open_slot(slot, state.migrating_to, None)
     state.delete_slot(slot)
     state.add_slot(owner, slot)
-    if was_ours and primary.slot_count == 0 and state.settings.allow_replica_migration:
+    may_follow = state.settings.allow_replica_migration and state.settings.follows_slots
+    if was_ours and primary.slot_count == 0 and may_follow:
         state.out.log(
             "notice",
             "Configuration change detected. Reconfiguring myself as a replica of"

@@ -48,14 +48,11 @@ def slots_reply(
 def shards_reply(state: ClusterState, advertised: AdvertisedAddresses = AS_ANNOUNCED) -> list[Value]:
     """The reply of CLUSTER SHARDS: {slots: [first, last, ...], nodes: [...]} for each shard."""
     reply: list[Value] = []
-    for shard_id, members in state.shards.items():
+    for shard_id, members in _shards(state).items():
         slots: list[Value] = []
-        shown = members[0]
-        if state.settings.finds_shard_slots:
-            # Take the shard's slots from the node that has the most, because the shard's first node may be a
-            # failed primary that has lost its slots.
-            shown = max(members, key=lambda node: node.slot_count)
-        for run in bitmap.ranges(shown.slot_owner.slots):
+        # The shard's first node may be a failed primary that has lost its slots.
+        owner = max(members, key=lambda node: node.slot_count)
+        for run in bitmap.ranges(owner.slots):
             slots.extend(run)
         nodes: list[Value] = [_shard_member(state, node, advertised) for node in members]
         shard: dict[bytes, Value] = {b"slots": slots, b"nodes": nodes}
@@ -87,6 +84,12 @@ def replicas_reply(
         describe_node(state, replica, tls=tls, advertised=advertised).encode("latin-1")
         for replica in primary.replicas
     ]
+
+
+def _shards(state: ClusterState) -> dict[str, list[KnownNode]]:
+    if state.settings.has_shard_ids:
+        return state.shards
+    return {name: [node, *node.replicas] for name, node in state.nodes.items() if node.is_primary}
 
 
 def _offset(state: ClusterState, node: KnownNode) -> int:

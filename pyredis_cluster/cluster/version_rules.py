@@ -23,6 +23,8 @@ class VersionRules:
     def before_gossip(self, sender: KnownNode, header: Header) -> None:
         """Record whether `sender` is Redis or Valkey, because the answer to its message depends on that."""
         sender.is_valkey = bool(header.flags & wire.READS_LIGHT_PUBLISH)
+        # Both features came with Valkey 8.1, and share a flag.
+        sender.accepts_repeated_meet = bool(header.flags & wire.READS_LIGHT_MODULE)
 
     def after_gossip(self, sender: KnownNode, header: Header, extensions: Extensions) -> None:
         """Handle newer extensions and shard changes in a PING, PONG or MEET, after the usual processing."""

@@ -6,7 +6,7 @@ from pyredis_cluster.cluster import bitmap, wire
 from pyredis_cluster.cluster.messages import Header
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.ownership import newer_owner
-from pyredis_cluster.cluster.sending import send
+from pyredis_cluster.cluster.sending import send, send_update
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import MessageType
 
@@ -40,7 +40,7 @@ def handle_auth_request(state: ClusterState, sender: KnownNode, request: Header)
 
 
 def _refusal(state: ClusterState, sender: KnownNode, request: Header) -> str:
-    """Why `sender` gets no vote, for the log; "" if it gets one."""
+    """Why `sender` gets no vote, for the log; "" if it gets one. May send it an UPDATE."""
     primary = sender.primary
     if request.current_epoch < state.current_epoch:
         return f"reqEpoch ({request.current_epoch}) < curEpoch({state.current_epoch})"
@@ -58,5 +58,7 @@ def _refusal(state: ClusterState, sender: KnownNode, request: Header) -> str:
     newer = newer_owner(state, bitmap.to_int(request.slots), request.config_epoch)
     if newer is not None:
         slot, owner = newer
+        if state.settings.corrects_candidates:
+            send_update(state, sender.link, owner)
         return f"slot {slot} epoch ({owner.config_epoch}) > reqEpoch ({request.config_epoch})"
     return ""

@@ -1,67 +1,76 @@
-"""Leaves keys out of replies while an atomic slot migration hides them from clients."""
+"""Leaves hidden keys out of replies.
+
+Valkey hides the slots that an atomic migration is importing. Redis hides all slots of other shards, unless
+CLUSTER SETSLOT has marked them as importing. Its replicas do not have these marks.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, TypeAlias, cast
 
 from pyredis_cluster.commands.keys.generic import generic
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.declarations.command import Handler, HandlerOf, Wrap
+from pyredis_cluster.execution.declarations.command import Handler, HandlerOf
 from pyredis_cluster.execution.declarations.wrappers import around
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
-    from pyredis_cluster.keyspace.hidden_slots import HiddenSlots
+    from pyredis_cluster.execution.interfaces.extended_cluster import ExtendedCluster
 
+_Rule: TypeAlias = Callable[[Call], Callable[[int], bool] | None]
+"""Returns a function that tells whether a slot is hidden, or None if no slot is."""
 
 _REDIS = "8.4.0"
-_BOTH = f"{_REDIS},valkey-9.0.0"
 
 
-def _hiding(correct: Callable[[HiddenSlots, list[bytes]], Reply]) -> Wrap:
-    """Make a handler wrapper that removes keys from the reply if a slot migration hides them from clients.
-
-    `correct` gets the hidden slots and the original reply, and returns the reply to send.
-    """
-
-    def run(older: HandlerOf[list[bytes]], call: Call, argv: list[bytes]) -> Reply:
-        reply, hidden = older(call, argv), call.keyspace.hidden
-        return reply if hidden is None else correct(hidden, reply)
-
-    return around(run)
+def _imported(call: Call) -> Callable[[int], bool] | None:
+    hidden = call.keyspace.hidden
+    return None if hidden is None else hidden.slots.__contains__
 
 
-def _visible_keys(hidden: HiddenSlots, keys: list[bytes]) -> Reply:
-    return list(hidden.visible(keys))
+def _foreign(call: Call) -> Callable[[int], bool] | None:
+    node = call.server.cluster
+    return None if node is None else cast("ExtendedCluster", node).is_foreign
 
 
-def _scan(older: HandlerOf[tuple[bytes, list[bytes]]], call: Call, argv: list[bytes]) -> Reply:
-    page, hidden = older(call, argv), call.keyspace.hidden
-    if hidden is None:
+def _keys(rule: _Rule, older: HandlerOf[list[bytes]], call: Call, argv: list[bytes]) -> Reply:
+    keys, hides = older(call, argv), rule(call)
+    return keys if hides is None else [key for key in keys if not hides(key_slot(key))]
+
+
+def _scan(rule: _Rule, older: HandlerOf[tuple[bytes, list[bytes]]], call: Call, argv: list[bytes]) -> Reply:
+    page, hides = older(call, argv), rule(call)
+    if hides is None:
         return page
     cursor, keys = page
-    has_visible_keys = len(call.db.values) > hidden.count(call.db)
-    return [cursor if has_visible_keys else b"0", _visible_keys(hidden, keys)]
+    visible = [key for key in keys if not hides(key_slot(key))]
+    hides_all = keys and not visible and all(map(hides, call.db.occupied_slots()))
+    return [b"0" if hides_all else cursor, visible]
 
 
-def _dbsize(older: HandlerOf[int], call: Call, argv: list[bytes]) -> Reply:
-    hidden = call.keyspace.hidden
-    return older(call, argv) - (0 if hidden is None else hidden.count(call.db))
+def _dbsize(rule: _Rule, older: HandlerOf[int], call: Call, argv: list[bytes]) -> Reply:
+    """DBSIZE without the hidden keys. A primary counts them, unless an atomic migration is under way."""
+    count, hides, node, db = older(call, argv), rule(call), call.server.cluster, call.db
+    if hides is None or node is None or (call.keyspace.hidden is None and not node.is_replica):
+        return count
+    return count - sum(map(db.count_keys_in_slot, filter(hides, db.occupied_slots())))
 
 
 def _countkeysinslot(older: Handler, call: Call, argv: list[bytes]) -> Reply:
-    count, hidden = older(call, argv), call.keyspace.hidden
-    return 0 if hidden is not None and int(argv[2]) in hidden.slots else count
+    count, hides = older(call, argv), _foreign(call)
+    return 0 if hides is not None and hides(int(argv[2])) else count
 
 
-def _randomkey(older: HandlerOf[bytes | None], call: Call, argv: list[bytes]) -> Reply:
-    """RANDOMKEY that picks again if the handler `older` returns a key hidden by a slot migration."""
-    key, hidden, db = older(call, argv), call.keyspace.hidden, call.db
-    if hidden is None or key is None or not hidden.hides(key):
+def _randomkey(rule: _Rule, older: HandlerOf[bytes | None], call: Call, argv: list[bytes]) -> Reply:
+    """RANDOMKEY that picks again if the handler `older` returns a hidden key."""
+    key, hides, db = older(call, argv), rule(call), call.db
+    if hides is None or key is None or not hides(key_slot(key)):
         return key
     choice = call.server.random.choice
-    slots = [slot for slot in db.occupied_slots() if slot not in hidden.slots]
+    slots = [slot for slot in db.occupied_slots() if not hides(slot)]
     while slots:
         slots.remove(slot := choice(slots))
         keys = db.keys_in_slot(slot, db.count_keys_in_slot(slot))
@@ -70,10 +79,11 @@ def _randomkey(older: HandlerOf[bytes | None], call: Call, argv: list[bytes]) ->
     return None
 
 
-generic.since(_BOTH, "KEYS", wrap=_hiding(_visible_keys))
-generic.since(_BOTH, "SCAN", wrap=around(_scan))
-generic.since(_BOTH, "DBSIZE", wrap=around(_dbsize))
-generic.since(_BOTH, "RANDOMKEY", wrap=around(_randomkey))
+for _since, _rule in ((_REDIS, _foreign), ("valkey-9.0.0", _imported)):
+    generic.since(_since, "KEYS", wrap=around(partial(_keys, _rule)))
+    generic.since(_since, "SCAN", wrap=around(partial(_scan, _rule)))
+    generic.since(_since, "DBSIZE", wrap=around(partial(_dbsize, _rule)))
+    generic.since(_since, "RANDOMKEY", wrap=around(partial(_randomkey, _rule)))
 # Redis only: in Valkey, GETKEYSINSLOT and COUNTKEYSINSLOT still see the keys that a migration hides.
-generic.since(_REDIS, "CLUSTER GETKEYSINSLOT", wrap=_hiding(_visible_keys))
+generic.since(_REDIS, "CLUSTER GETKEYSINSLOT", wrap=around(partial(_keys, _foreign)))
 generic.since(_REDIS, "CLUSTER COUNTKEYSINSLOT", wrap=around(_countkeysinslot))

@@ -6,6 +6,7 @@ import math
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from pyredis_cluster.cluster.election import forget_elections
 from pyredis_cluster.deployment.node import LocalNode, Member, driver_of, is_replica
 from pyredis_cluster.deployment.readiness import state_of, states_of
 from pyredis_cluster.deployment.waiting import until
@@ -80,12 +81,23 @@ def replicate(node: LocalNode, primary_id: str) -> None:
     driver_of(node).announce()
 
 
+async def allow_elections(nodes: Sequence[Member]) -> None:
+    """Skip the time that nodes wait after an election, so that the next failover can begin at once."""
+    for node in nodes:
+        await node.look(_allow_elections)  # unlike `call`, this skips nodes that are down or stopped
+
+
+def _allow_elections(node: LocalNode) -> None:
+    forget_elections(driver_of(node).core.state)
+
+
 async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
     """Run CLUSTER FAILOVER on `replica`, and retry until it has become a primary.
 
     Raises CommandError, RuntimeError and TimeoutError.
     """
     await replica.call(_take_over, force, limit_s)
+    await allow_elections([replica])
 
 
 async def _take_over(replica: LocalNode, force: bool, limit_s: float) -> None:

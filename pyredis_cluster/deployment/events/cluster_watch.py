@@ -122,7 +122,7 @@ def _changes_of_others(
             yield "suspected", {"peer": known.address}
         elif (before.is_failed or before.is_suspected) and not (known.is_failed or known.is_suspected):
             yield "heard_again", {"peer": known.address}
-        if known.voted_ms != before.voted_ms:
+        if known.voted_ms > before.voted_ms:
             yield "voted", {"primary": known.address, "epoch": epoch}
     for node_id, before in old.items():
         if node_id not in new:

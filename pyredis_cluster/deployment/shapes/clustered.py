@@ -83,6 +83,10 @@ class Clustered(Deployment[MemberT]):
     async def _wait_ready(self, limit_s: float) -> None:
         await until(self.is_ready, limit_s, "the cluster is ready")
 
+    async def _clear_used_shards(self, states: Sequence[State]) -> None:
+        await membership.allow_elections(self.nodes)
+        await super()._clear_used_shards(states)
+
     def _have_first_roles(self, states: Sequence[State]) -> bool:
         return are_serving(states) and all(each.view == self._first_view for each in states)
 
@@ -112,6 +116,7 @@ class Clustered(Deployment[MemberT]):
                 raise UnsupportedError(f"a cluster of {count} nodes cannot be had on {len(self.nodes)}")
             nodes_conf = snapshot.nodes_conf_at([node.port for node in self.nodes])
             await self._start_all(partial(self._launch, nodes_conf), forget=True)
+        await membership.allow_elections(self.nodes)
         for node, data in zip(self.nodes, snapshot.data, strict=True):
             if data is not None:
                 await node.call(LocalNode.restore, data)
@@ -165,6 +170,7 @@ class Clustered(Deployment[MemberT]):
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
         if replica is None:
             raise UnsupportedError("in a cluster, a failover needs the replica that is to take over")
+        await membership.allow_elections(self.nodes)
         await membership.promote(replica, force=force, limit_s=limit_s)
 
     async def next_owner(self, slot: int) -> MemberT:

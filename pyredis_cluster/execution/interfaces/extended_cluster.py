@@ -30,6 +30,9 @@ class ExtendedCluster(Cluster, Protocol):
     def shard_slots(self) -> list[tuple[int, int]]:
         """The ranges (first, last) of the slots of this node, or of its primary; ascending."""
 
+    def is_foreign(self, slot: int) -> bool:
+        """Whether the slot neither belongs to this node or its primary, nor is marked as importing here."""
+
     def check_slot_change(self, change: SlotChange) -> None:
         """Raise CommandError if this CLUSTER SETSLOT request cannot be applied. Changes nothing."""
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cluster import wire
 from pyredis_cluster.deployment.cluster.founding import hasten
+from pyredis_cluster.deployment.cluster.membership import allow_elections
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.node import driver_of
@@ -138,6 +139,7 @@ class Shard:
             faults.drop_connections("replication")
         self.release_replication()
         if self._is_cluster:
+            await allow_elections(self._running())
             await self._skip_node_timeout(node_id)
         if self._replicas:
             await self._until(self._has_failed_over)
@@ -192,6 +194,7 @@ class Shard:
     async def fail_over(self) -> None:
         """Let a replica take over from the node, with CLUSTER FAILOVER, SENTINEL FAILOVER or the endpoint."""
         if self._is_cluster:
+            await allow_elections(self._running())
             self._replicas[0].run("CLUSTER", "FAILOVER")
             await self._until(lambda: driver_of(self.node).is_replica)
         elif not self._sentinels():

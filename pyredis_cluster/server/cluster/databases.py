@@ -36,7 +36,7 @@ def across_databases(query: Query, session: Session, argv: list[bytes]) -> Query
         if name == "select":
             index = integer_or_none(words[1])
             db = databases[index] if index is not None and 0 <= index < len(databases) else db
-        elif transaction is None or is_exec:
+        elif (transaction is None or is_exec) and not query.is_shard_pubsub:
             exists += [db.peek(words[position]) is not None for position in key_positions(each, words)]
     return query._replace(count_missing=lambda: (exists.count(True), exists.count(False)))
 

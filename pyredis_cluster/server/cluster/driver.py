@@ -14,6 +14,7 @@ from pyredis_cluster.cluster.describe import describe_info
 from pyredis_cluster.cluster.epochs import bump_without_consensus
 from pyredis_cluster.cluster.failure import count_reports
 from pyredis_cluster.cluster.false_view import Memory, false_view, memory_of
+from pyredis_cluster.cluster.health import update_health
 from pyredis_cluster.cluster.manual_failover import fail_over
 from pyredis_cluster.cluster.nodes_conf import NodesConfError
 from pyredis_cluster.cluster.ownership import claim_loaded_keys
@@ -27,6 +28,7 @@ from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT, ServedSlots
 from pyredis_cluster.server.cluster.advertised_addresses import advertised_addresses
 from pyredis_cluster.server.cluster.bus import Bus
+from pyredis_cluster.server.cluster.channels import SHARD_PUBSUB, keys_before_channels
 from pyredis_cluster.server.cluster.effects import carry_out, redirect_blocked
 from pyredis_cluster.server.cluster.nodes_file import NodesFile, NodesFileError
 from pyredis_cluster.server.cluster.settings import cluster_settings, watch_cluster_settings
@@ -43,7 +45,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import Disk
 
 _MAX_PORT: Final = 65535
-_SHARD_PUBSUB: Final = frozenset(("ssubscribe", "sunsubscribe", "spublish"))
 
 
 class ClusterStartError(ListenError):
@@ -169,7 +170,7 @@ class ClusterDriver(Cluster):
             "mem_cluster_links": str(self.bus.memory_bytes() + waiting),
         }
 
-    def flush(self) -> None:
+    def flush(self, *, updates_health: bool = True) -> None:
         """Carry out the pending actions of the cluster logic (`ClusterCore`).
 
         nodes.conf is saved before messages are sent. Then links are closed and opened, and events applied.
@@ -177,13 +178,13 @@ class ClusterDriver(Cluster):
         self._is_flush_due = False
         if self.bus.is_closed:
             return
-        ready = self.core.ready()
+        ready = self.core.ready(updates_health=updates_health)
         for line in ready.logs:
             getattr(self._log, line.level)(line.text)
         if ready.config is not None:
             self._file.prepare(ready.config, fsync=ready.fsync)
             # Save nodes.conf just before replies are sent: once for a whole transaction or pipeline.
-            self._state.before_replies = self._save
+            self._state.before_replies = self._end_batch
         if ready.sends:
             self._save()
         bus = self.bus
@@ -196,6 +197,16 @@ class ClusterDriver(Cluster):
         for request in ready.connects:
             bus.connect(request)
         self._apply(ready)
+
+    def _end_batch(self) -> None:
+        """Update the cluster state and save nodes.conf, after the commands of one read.
+
+        So a transaction or pipeline that removes a slot and assigns it again causes no outage.
+        """
+        if self._cluster.out.update_state:
+            update_health(self._cluster)
+            self._flush_soon()
+        self._save()
 
     def _apply(self, ready: Ready) -> None:
         """Deliver pub/sub messages from other nodes, and apply cluster events, such as the loss of slots."""
@@ -303,6 +314,9 @@ class ClusterDriver(Cluster):
             return None
         self._may_have_guests = True
         peek = session.call.db.peek
+        is_shard_pubsub = name in SHARD_PUBSUB
+        if name == "exec" and self.settings.routes_queued_channels:
+            keys, is_shard_pubsub = keys_before_channels(session, is_valkey=self.settings.is_valkey)
 
         def count_missing() -> tuple[int, int]:
             missing = sum(peek(key) is None for key in keys)
@@ -310,7 +324,8 @@ class ClusterDriver(Cluster):
 
         query = Query(
             is_write=writes,
-            is_shard_pubsub=name in _SHARD_PUBSUB,
+            is_shard_pubsub=is_shard_pubsub,
+            is_exec=name == "exec",
             is_migrate=name == "migrate",
             session_is_readonly=session.is_readonly,
             session_is_asking=session.is_asking or name == "restore-asking",
@@ -368,7 +383,7 @@ class ClusterDriver(Cluster):
 
     def forget(self, node_id: str) -> None:
         admin.forget(self._cluster, node_id)
-        self.flush()
+        self.flush(updates_health=False)
 
     def replicate(self, node_id: str) -> None:
         has_keys = bool(self._state.keyspace.key_count())
@@ -389,7 +404,7 @@ class ClusterDriver(Cluster):
 
     def assign_slot(self, slot: int, node_id: str) -> None:
         slot_migration.assign(self._cluster, slot, node_id)
-        self.flush()
+        self.flush(updates_health=False)
 
     def fail_over(self, *, force: bool, takeover: bool) -> None:
         fail_over(self._cluster, force=force, takeover=takeover)
@@ -402,15 +417,15 @@ class ClusterDriver(Cluster):
 
     def add_slots(self, ranges: Iterable[tuple[int, int]]) -> None:
         admin.add_slots(self._cluster, ranges)
-        self.flush()
+        self.flush(updates_health=False)
 
     def delete_slots(self, ranges: Iterable[tuple[int, int]]) -> None:
         admin.delete_slots(self._cluster, ranges)
-        self.flush()
+        self.flush(updates_health=False)
 
     def flush_slots(self) -> None:
         admin.flush_slots(self._cluster)
-        self.flush()
+        self.flush(updates_health=False)
 
     def bump_epoch(self) -> tuple[bool, int]:
         is_bumped = bump_without_consensus(self._cluster)

@@ -14,10 +14,9 @@ from pyredis_cluster.cluster.ready import (
     ResumeWrites,
     SlotsLost,
     SlotsReleased,
-    StateChanged,
     StopFollowing,
 )
-from pyredis_cluster.config.events import NOTIFY_GENERIC
+from pyredis_cluster.config.events import NOTIFY_UNTOUCHED
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.execution.waiting.pause import PausePurpose
 from pyredis_cluster.keyspace.lazy_free import deletion
@@ -33,13 +32,9 @@ if TYPE_CHECKING:
 def carry_out(state: ServerState, core: ClusterCore, event: Event) -> None:
     """Apply one decision of the cluster logic to this server, for example after it has lost slots."""
     if isinstance(event, SlotsLost):
-        delete_keys(state, event.slots)
+        delete_keys(state, event.slots, propagates=core.state.settings.propagates_lost_keys)
     elif isinstance(event, SlotsReleased):
         state.pubsub.leave_slots(event.slots)
-        redirect_blocked(state, core)
-    elif isinstance(event, StateChanged):
-        if not event.ok:
-            redirect_blocked(state, core)
     elif isinstance(event, DataDropped):
         drop_data(state)
     elif isinstance(event, PauseWrites):
@@ -49,17 +44,24 @@ def carry_out(state: ServerState, core: ClusterCore, event: Event) -> None:
     elif state.replication_roles is not None:
         if isinstance(event, FollowPrimary):
             state.replication_roles.follow(event.ip, event.port)
+            redirect_blocked(state, core)  # before Valkey 9, `follow` has disconnected them
         elif isinstance(event, StopFollowing):
             state.replication_roles.stop_following()
 
 
-def delete_keys(state: ServerState, slots: tuple[int, ...]) -> None:
-    """Delete all keys of these slots, and propagate the deletions. O(keys)."""
+def delete_keys(state: ServerState, slots: tuple[int, ...], *, propagates: bool = True) -> None:
+    """Delete all keys of these slots, without keyspace events. O(keys).
+
+    Without `propagates`, replicas, the AOF, WATCH and client-side caches do not learn of it either.
+    """
     for slot, database in product(slots, state.keyspace.databases):
         for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot)):
             database.discard_replaced(key)
-            database.changed(key, NOTIFY_GENERIC, b"del")
-            state.settle(database.index, [deletion(lazily=state.keyspace.lazy_free.server_del), key])
+            if propagates:
+                database.changed(key, 0, b"del")
+                state.settle(database.index, [deletion(lazily=state.keyspace.lazy_free.server_del), key])
+            else:
+                database.notify(key, NOTIFY_UNTOUCHED, b"del")
 
 
 def drop_data(state: ServerState) -> None:

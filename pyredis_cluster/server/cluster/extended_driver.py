@@ -78,6 +78,10 @@ class ExtendedDriver(ClusterDriver, ExtendedCluster):
     def shard_slots(self) -> list[tuple[int, int]]:
         return list(bitmap.ranges(self._cluster.myself.slot_owner.slots))
 
+    def is_foreign(self, slot: int) -> bool:
+        cluster = self._cluster
+        return cluster.slots[slot] is not cluster.myself.slot_owner and slot not in cluster.importing_from
+
     def check_slot_change(self, change: SlotChange) -> None:
         if change.action in _ACTIONS:
             check, _ = _ACTIONS[change.action]

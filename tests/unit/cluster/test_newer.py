@@ -155,8 +155,8 @@ def test_valkey_lists_replicas_by_id(name, order):
     assert [each[2].decode() for each in replicas] == order
 
 
-@pytest.mark.parametrize(("name", "count"), [("8.6", 0), ("valkey-8.0", 2)])
-def test_valkey_announces_a_new_replica_at_once(name, count):
+@pytest.mark.parametrize(("name", "count"), [("8.0", 0), ("8.6", 2), ("valkey-8.0", 2), ("valkey-9.1", 2)])
+def test_newer_versions_announce_a_new_replica_at_once(name, count):
     bench = bench_of(name)
     bench.peer(A), bench.peer(B)
     admin.replicate(bench.state, A, has_keys=False)
