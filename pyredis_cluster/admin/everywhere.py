@@ -23,6 +23,7 @@ def call(
     only_primaries: bool = False,
     only_replicas: bool = False,
     errors_count: bool = False,
+    delimiter: str = "\n",
 ) -> Outcome:
     """Send a command to all nodes and print their replies. Raises AdminError.
 
@@ -39,8 +40,8 @@ def call(
                 continue
             entry: dict[str, object] = {"name": node.node_id, "address": str(node)}
             try:
-                reply = cluster.call(node, *words)
-                console.write(f"{node}: {raw_text(reply)}\n")
+                reply = cluster.call(node, *(word.encode(errors="surrogateescape") for word in words))
+                console.write(f"{node}: {raw_text(reply, delimiter)}\n")
                 entry["reply"] = as_json(reply)
             except ReplyError as error:
                 console.write(f"{node}: {raw_text(error)}\n")
@@ -85,8 +86,8 @@ def _configure(cluster: LiveCluster, node: Node, timeout_ms: int) -> None:
     cluster.call(node, "CONFIG", "REWRITE")
 
 
-def raw_text(reply: Reply) -> str:
-    """A reply in the format that redis-cli writes to a pipe: each element on its own line."""
+def raw_text(reply: Reply, delimiter: str = "\n") -> str:
+    """A reply in the format that redis-cli writes to a pipe, with `delimiter` between elements."""
     match reply:
         case None:
             return ""
@@ -95,7 +96,7 @@ def raw_text(reply: Reply) -> str:
         case bytes():
             return reply.decode(errors="backslashreplace")
         case list():
-            return "\n".join([raw_text(each) for each in reply])
+            return delimiter.join([raw_text(each, delimiter) for each in reply])
         case _:
             return str(reply)
 

@@ -111,7 +111,14 @@ class NodeLink(Link):
     ReplyError if the login fails.
     """
 
-    def __init__(self, address: Address, credentials: Credentials, limit_s: float | None = None) -> None:
+    def __init__(
+        self,
+        address: Address,
+        credentials: Credentials,
+        limit_s: float | None = None,
+        *,
+        connect_limit_s: float | None = _CONNECT_LIMIT_S,
+    ) -> None:
         self._name = str(address)
         self._naming: list[Sequence[Word]] = [("CLIENT", "SETNAME", TOOL_NAME)]
         """Goes before the first request. By this name, a server with a profile lets our tools do anything."""
@@ -129,7 +136,7 @@ class NodeLink(Link):
             # Moving the keys of a slot may take as long as --cluster-timeout allows, so there is no limit by
             # default.
             socket_timeout=limit_s,
-            socket_connect_timeout=limit_s or _CONNECT_LIMIT_S,
+            socket_connect_timeout=limit_s or connect_limit_s,
             socket_keepalive=True,
             retry=Retry(NoBackoff(), 0),
             **{name: value for name, value in newer.items() if name in _PARAMETERS},

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -30,6 +30,14 @@ def cluster() -> None:
 
 
 @dataclass(frozen=True, slots=True)
+class ClientOptions:
+    """The options -d and -t, which only `pyredis-cli --cluster` has. They come in click's context."""
+
+    delimiter: str = "\n"
+    connect_limit_s: float | None = 10.0
+
+
+@dataclass(frozen=True, slots=True)
 class Common:
     """The options that all commands of `pyredis-cluster cluster` have."""
 
@@ -38,6 +46,7 @@ class Common:
     asks_password: bool
     as_json: bool
     tls: TlsOptions | None = None
+    client: ClientOptions = field(default_factory=ClientOptions)
 
     @property
     def credentials(self) -> Credentials:
@@ -62,7 +71,8 @@ def command(name: str, **attributes: Any) -> Callable[[Callable[..., Any]], clic
             tls: TlsOptions | None,
             **rest: Any,
         ) -> int:
-            return int(function(common=Common(user, password, askpass, as_json, tls), **rest))
+            client = click.get_current_context().ensure_object(ClientOptions)
+            return int(function(common=Common(user, password, askpass, as_json, tls, client), **rest))
 
         run.__doc__ = function.__doc__
         run.__dict__.update(function.__dict__)
@@ -176,7 +186,8 @@ def run_work(common: Common, work: Callable[[Environment], Outcome]) -> int:
     failure = ""
     code = 1
     try:
-        environment = Environment(console, NodeLink, time.sleep, Random(), common.credentials)
+        dial = functools.partial(NodeLink, connect_limit_s=common.client.connect_limit_s)
+        environment = Environment(console, dial, time.sleep, Random(), common.credentials)
         outcome = work(environment)
         code = 0 if outcome.ok else 1
     except DeclinedError:

@@ -320,6 +320,7 @@ def call_command(
             only_primaries=cluster_only_masters,
             only_replicas=cluster_only_replicas,
             errors_count=errors_count,
+            delimiter=common.client.delimiter,
         ),
     )
 

@@ -144,3 +144,37 @@ def test_redirections(clients):
                 on_a_terminal([*client, "-p", str(first.port), *words], stdin) for client in clients
             )
             assert ours == theirs
+
+
+@pytest.fixture(scope="module")
+def node_address():
+    with Cluster(primaries=1, replicas_per_primary=0, config={"requirepass": "secret"}) as cluster:
+        yield cluster.primaries[0].address
+
+
+@pytest.mark.parametrize(
+    "order",
+    [
+        "OPTIONS --cluster call ARGS",
+        "--cluster call OPTIONS ARGS",
+        "--cluster call ARGS OPTIONS",
+        "-x OPTIONS --cluster call ARGS",
+    ],
+)
+@pytest.mark.parametrize(
+    "options",
+    [
+        "-d , -D ;",
+        "-h 127.0.0.1 -p 1 -n 3 -c -r 2 -i 0.01 --no-raw --csv --verbose --show-pushes no",
+        "-s nowhere --scan --pattern a --pipe --eval nothing.lua",
+        "-a wrong -u redis://secret@127.0.0.1:1",
+        "-u redis://nobody:wrong@127.0.0.1:1 --user default --pass secret",
+    ],
+)
+def test_general_options_with_cluster(clients, node_address, order, options, monkeypatch):
+    monkeypatch.setenv("TERM", "dumb")  # For an xterm, redis-cli writes colors even to a pipe.
+    line = order.replace("OPTIONS", options).replace("ARGS", f"{node_address} eval return(ARGV) 0 a b")
+    words = ["--no-auth-warning", "-a", "secret", *line.split()]
+    theirs, ours = (in_a_pipe([*client, *words], b"-- two\nlines\n") for client in clients)
+    assert theirs[0] == 0
+    assert ours == theirs

@@ -92,6 +92,7 @@ CLI_ROOMS = (
 
 CLIENT_ROOMS = (
     ("arguments",),
+    ("cluster_mode",),
     ("ordering", "prompt"),
     ("history", "lines", "modes"),
     ("manual", "session"),

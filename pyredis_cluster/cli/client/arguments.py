@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
 _HOST, _PORT = "127.0.0.1", 6379
-_CLUSTER: Final = "--cluster"
 _WARNING: Final = (
     "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe."
 )
@@ -55,46 +54,19 @@ Examples:
 def run_client(words: Sequence[str], program: str) -> int:
     """Run the client with these arguments. Returns the exit code."""
     try:
-        command, arguments = _command_for(list(words), program)
-        name = program if command is client else f"{program} {_CLUSTER}"
-        return int(command.main(arguments, prog_name=name, standalone_mode=False) or 0)
+        if "--cluster" in words:
+            from pyredis_cluster.cli.client.cluster_mode import run_cluster_command
+
+            if (code := run_cluster_command(client, list(words), program)) is not None:
+                return code
+        return int(client.main(list(words), prog_name=program, standalone_mode=False) or 0)
     except click.ClickException as error:
         error.show()
         return error.exit_code
-    except click.exceptions.Exit as done:  # --help or --version before --cluster
+    except click.exceptions.Exit as done:  # --help or --version with --cluster
         return done.exit_code
     except click.Abort:
         raise KeyboardInterrupt from None
-
-
-def _command_for(words: list[str], program: str) -> tuple[click.Command, list[str]]:
-    """The client and its arguments, or for `--cluster` our command `cluster` and the arguments for that."""
-    if _CLUSTER not in words:
-        return client, words
-    from pyredis_cluster.cli.cluster_subcommands import cluster, spread_weights
-
-    at = words.index(_CLUSTER)
-    cluster_options = {
-        each.name: click.Option(each.opts, is_flag=each.is_flag, multiple=each.multiple, hidden=True)
-        for command in cluster.commands.values()
-        for each in command.params
-        if isinstance(each, click.Option) and each.opts[0].startswith(_CLUSTER)
-    }
-    parser = InOrder(program, client.context_settings, params=[*client.params, *cluster_options.values()])
-    before = parser.make_context(program, spread_weights(words[:at])).params
-    if before["words"]:  # `--cluster` is an argument of a Redis command
-        return client, words
-    # Pass on the long options that the subcommand has, too. As in redis-cli, the others have no effect.
-    name, rest = words[at + 1 : at + 2], words[at + 2 :]
-    command = cluster.commands.get("".join(name))
-    accepted = {each.opts[-1] for each in command.params} if command else set()
-    options: list[str] = []
-    for each in parser.params:
-        option, given = each.opts[-1], before.get(each.name or "")
-        if option.startswith("--") and option in accepted and given is not None and given is not False:
-            values = given if each.multiple else [given]
-            options += [option if value is True else f"{option}={value}" for value in values]
-    return cluster, [*name, *options, *rest]
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,13 +197,6 @@ def client(*, tls: TlsOptions | None, **options: Any) -> int:
     task = _Task(**{name: options[name] for name in _Task.__slots__})
     if task.words and (task.scans or task.pipes):
         raise click.UsageError("--scan and --pipe take no command.")
-    for first, second, names in (
-        ("resp2", "resp3", "-2 and -3"),
-        ("prefers_ipv4", "prefers_ipv6", "-4 and -6"),
-    ):
-        if options[first] and options[second]:
-            complain(f"Options {names} are mutually exclusive.")
-            return 1
     family = (
         socket.AF_INET if options["prefers_ipv4"] else socket.AF_INET6 if options["prefers_ipv6"] else None
     )

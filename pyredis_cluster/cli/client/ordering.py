@@ -7,15 +7,20 @@ from typing import Any, Final
 import click
 
 from pyredis_cluster.cli.client.connection import HIGHEST_PORT
+from pyredis_cluster.cli.client.output import complain
 from pyredis_cluster.cli.urls import split_url
 
 FORMATS: Final = {"raw": "raw", "no_raw": "formatted", "as_json": "json", "csv": "csv"}
 """The format of the output for each option that chooses one."""
-_LACKING: Final = """
+LACKING: Final = """
     -X --name --quoted-input --quoted-json --quoted-pattern --stat --latency --latency-history --latency-dist
     --intrinsic-latency --lru-test --replica --slave --rdb --functions-rdb --bigkeys --memkeys --hotkeys
     --memkeys-samples --keystats --keystats-samples --cursor --top --ldb --ldb-sync-mode --mono
 """
+_EXCLUSIVE: Final = (
+    ("resp2", "resp3", "-2 and -3"),
+    ("prefers_ipv4", "prefers_ipv6", "-4 and -6"),
+)
 
 
 class InOrder(click.Command):
@@ -25,7 +30,7 @@ class InOrder(click.Command):
         try:
             given, _, order = self.make_parser(ctx).parse_args(list(args))
         except click.NoSuchOption as error:
-            if error.option_name not in _LACKING.split():
+            if error.option_name not in LACKING.split():
                 raise
             raise click.UsageError(
                 f"This program lacks redis-cli's option {error.option_name}.", ctx
@@ -41,6 +46,10 @@ class InOrder(click.Command):
                 options["format"] = FORMATS[name]
             elif name in given:
                 options[name] = usual[name]
+        for first, second, names in _EXCLUSIVE:
+            if options[first] and options[second]:
+                complain(f"Options {names} are mutually exclusive.")
+                ctx.exit(1)
         return rest
 
 

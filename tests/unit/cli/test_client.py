@@ -142,6 +142,30 @@ def test_cluster_is_an_ordinary_argument_after_the_command(redis_server, cli):
     assert cli("-p", redis_server.port, "echo", "--cluster") == (0, "--cluster\n", "")
 
 
+@pytest.mark.parametrize("value", [b"", b"-a comment\n", b"--help", bytes(range(256))], ids=len)
+def test_a_call_reads_its_last_argument(redis_cluster, cli, value):
+    words = "--cluster", "call", redis_cluster.primaries[0].address, "set", "k", "-c", "-p", 1
+    assert cli(*words, "-x", stdin=value)[0] == 0
+    assert redis_cluster.client().get("k") == value
+
+
+def test_a_call_can_have_arguments_that_look_like_options(redis_cluster, cli):
+    assert cli("--cluster", "call", redis_cluster.primaries[0].address, "rpush", "k", -2, "--", "-c")[0] == 0
+    assert redis_cluster.client().lrange("k", 0, -1) == [b"-2", b"-c"]
+
+
+def test_cluster_commands_get_the_connection_timeout(cli, monkeypatch):
+    limits = []
+
+    def connect(self, address):
+        limits.append(self.gettimeout())
+        raise ConnectionRefusedError
+
+    monkeypatch.setattr(socket.socket, "connect", connect)
+    assert cli("--cluster", "info", "127.0.0.1:1", "-t", 0.25)[0] == 1
+    assert limits == [0.25]
+
+
 def test_shutdown_gets_no_reply(cli):
     with Server() as server:
         assert cli("-p", server.port, "shutdown", "nosave") == (0, "", "")
