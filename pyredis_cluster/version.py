@@ -8,7 +8,8 @@ Valkey was forked from Redis 7.2, so the versions form a tree:
                  valkey-8.0 - valkey-8.1 - valkey-9.0 - valkey-9.1
 
 The releases that added a feature are written as a string, called `since`: `8.2.0`, `valkey-9.0.0`, or for
-both branches `7.4.0,valkey-8.0.0`. `has` tells whether a version has the feature.
+both branches `7.4.0,valkey-8.0.0`. `has` tells whether a version has the feature. Valkey does not inherit
+from releases of 7.2 after the fork, such as `7.2.11`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ __version__ = "0.1.0"
 TOOL_NAME = b"pyredis-cluster"
 """The name of the connections of our own tools, such as `status`, which a profile does not restrict."""
 
-REDIS_VERSION = "7.2.5"
+REDIS_VERSION = "7.2.11"
 """The default for `redis_version`: commands, replies and texts are those of this release."""
 
 FORKED_RELEASE = "7.2.4"
@@ -69,9 +70,15 @@ def first_release(of: Version, since: str) -> str:
     """
     for release in since.split(","):
         first = version(release)
+        if is_valkey(of) and first == _FORK and _numbers(release) > _numbers(FORKED_RELEASE):
+            continue
         if first <= of and (is_valkey(of) or not is_valkey(first)):
             return release.removeprefix(_VALKEY)
     return ""
+
+
+def _numbers(release: str) -> list[int]:
+    return [int(part) for part in release.split(".")]
 
 
 def has(of: Version, since: str) -> bool:

@@ -50,9 +50,8 @@ def shards_reply(state: ClusterState, advertised: AdvertisedAddresses = AS_ANNOU
     reply: list[Value] = []
     for shard_id, members in _shards(state).items():
         slots: list[Value] = []
-        # The shard's first node may be a failed primary that has lost its slots.
-        owner = max(members, key=lambda node: node.slot_count)
-        for run in bitmap.ranges(owner.slots):
+        owner = _shown_owner(state, members)
+        for run in bitmap.ranges(owner.slots) if owner is not None else ():
             slots.extend(run)
         nodes: list[Value] = [_shard_member(state, node, advertised) for node in members]
         shard: dict[bytes, Value] = {b"slots": slots, b"nodes": nodes}
@@ -90,6 +89,13 @@ def _shards(state: ClusterState) -> dict[str, list[KnownNode]]:
     if state.settings.has_shard_ids:
         return state.shards
     return {name: [node, *node.replicas] for name, node in state.nodes.items() if node.is_primary}
+
+
+def _shown_owner(state: ClusterState, members: list[KnownNode]) -> KnownNode | None:
+    """The node whose slots a shard shows. From 7.2 on, Redis asks its first node that has not failed."""
+    if state.settings.is_valkey or not state.settings.has_shard_ids:
+        return next((node for node in members if node.slot_count), None)
+    return next((node.slot_owner for node in members if not node.is_failed), None)
 
 
 def _offset(state: ClusterState, node: KnownNode) -> int:

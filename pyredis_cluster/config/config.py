@@ -308,7 +308,7 @@ class Config:
 
     @property
     def release(self) -> str:
-        """The version number that is reported to clients, such as 7.2.5."""
+        """The version number that is reported to clients, such as 7.2.11."""
         return RELEASES[self.version]
 
     # Methods that change values

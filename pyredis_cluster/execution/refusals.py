@@ -92,7 +92,16 @@ _VALKEY_9_0 = replace(
     redirects_blocked_clients=True,
 )
 _VALKEY_9_1 = replace(
-    _VALKEY_9_0, sorts_plain_numbers_only=True, tracks_despite_overlap=False, not_local_in_script=()
+    _VALKEY_9_0,
+    sorts_plain_numbers_only=True,
+    tracks_despite_overlap=False,
+    not_local_in_script=(
+        (
+            b"CLUSTERDOWN The cluster is down and",
+            "Can not execute a write command '%s' while the cluster is down and readonly",
+        ),
+        (b"CLUSTERDOWN The", "Can not execute a command '%s' while the cluster is down"),
+    ),
 )
 _BEFORE_7_0 = Refusals(
     former_unknown_command,

@@ -10,6 +10,7 @@ Quirks of Redis, kept because clients see them:
 * Ranges compare bytes as signed numbers, and may be reversed: `[z-a]` is `[a-z]`.
 * Even when case is ignored, an escaped byte in a set must be equal.
 * A backslash at the end of the pattern is a backslash.
+* A pattern matches nothing if more than 1,000 of its stars are followed by something else.
 
 The stars divide a pattern into segments of fixed length. The first and the last one have their places, and
 each other one is taken where it first occurs, so nothing is tried again. Memory is O(len(pattern)).
@@ -27,6 +28,7 @@ _TAGGED = re.compile(rb"[^{]*\{[^}]+\}")
 _LONGEST_COMPILED = 256
 """Longer patterns do not become regular expressions, which take long to compile and stay in a cache."""
 _LONGEST_CACHED = 128
+_MOST_STARS = 1000
 
 _Segment = list[int]
 """The part of a pattern between two stars. For each position, bit n says whether the byte n matches there."""
@@ -55,7 +57,7 @@ def compile_glob(pattern: bytes, nocase: bool = False) -> Matcher:
     if len(segments) > 1 and not any(segments):
         return bool
     if len(pattern) > _LONGEST_COMPILED:
-        return _long_matcher(segments)
+        return _long_matcher(segments) if sum(map(bool, segments[1:])) <= _MOST_STARS else lambda text: False
     match = re.compile(_expression(segments), re.DOTALL).fullmatch
     return lambda text: match(text) is not None
 

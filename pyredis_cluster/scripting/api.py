@@ -74,11 +74,11 @@ class LuaApi:
         config = self._session.server.config
         switches = filter(config.has, ("lua-enable-deprecated-api", "lua-enable-insecure-api"))
         return {
-            "deprecated_api": all(map(config.flag, switches)),
+            "deprecated_api": config.version < version("7.2") or all(map(config.flag, switches)),
             "engines": has(config.version, "valkey-8.1.0"),
             "marked_arrays": has(config.version, "8.4.0"),
-            # Security updates brought this, also to the Redis 7.0.15 of Debian, but not to 7.2.5.
-            "nested_brackets": config.version == version("7.0") or has(config.version, "7.4.0,valkey-8.1.0"),
+            # Security updates brought this, also to the Redis 7.0.15 of Debian.
+            "nested_brackets": config.version == version("7.0") or has(config.version, "7.2.11,valkey-8.1.0"),
         }
 
     def functions(self) -> dict[str, Callable[..., Any]]:

@@ -287,7 +287,7 @@ class ScriptSession(Session):
             for start, text in self.server.refusals.not_local_in_script:
                 if redirected.message.startswith(start):
                     return CommandError("ERR " + text.replace("%s", entry.command.name))
-            if redirected.code == b"CLUSTERDOWN":
+            if redirected.message.startswith(b"CLUSTERDOWN The cluster is down"):
                 return _DOWN_FOR_WRITES if b"only accepts read" in redirected.message else _DOWN
             return _NOT_LOCAL
         if run.code.allows_cross_slot:

@@ -97,7 +97,7 @@ def test_what_is_not_supported_says_so_and_does_nothing(harness: Harness, subcom
 
 
 CRASHES = {
-    "SEGFAULT": ("SIGSEGV", "Redis 7.2.5 crashed by signal: 11"),
+    "SEGFAULT": ("SIGSEGV", "Redis 7.2.11 crashed by signal: 11"),
     "PANIC": ("SIGABRT", "Guru Meditation: DEBUG PANIC called at Unix time 1700000000"),
     "ASSERT": ("SIGABRT", "Guru Meditation: DEBUG ASSERT called at Unix time 1700000000"),
     "OOM": ("SIGABRT", "Guru Meditation: DEBUG OOM called at Unix time 1700000000"),

@@ -34,7 +34,7 @@ def test_sections_come_in_their_own_order_and_once(harness: Harness) -> None:
 def test_server_section(harness: Harness) -> None:
     harness.advance(2 * 86_400_000 + 5000)
     server = info(harness, "server")
-    assert server["redis_version"] == "7.2.5"
+    assert server["redis_version"] == "7.2.11"
     assert server["redis_mode"] == "standalone"
     assert server["run_id"] == harness.state.run_id
     assert server["uptime_in_seconds"] == str(2 * 86_400 + 5)

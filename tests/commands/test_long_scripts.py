@@ -17,7 +17,7 @@ ENDLESS_LIBRARY = b"#!lua name=lib\nredis.register_function('f', function() whil
 @pytest.fixture
 def harness() -> Harness:
     """A server whose clock advances by a second with each reading."""
-    harness = Harness(busy_reply_threshold=1)
+    harness = Harness(busy_reply_threshold=1, lua_enable_deprecated_api="yes")
     harness.state.monotonic_ns = itertools.count(step=1_000_000_000).__next__
     return harness
 

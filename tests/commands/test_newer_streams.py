@@ -7,6 +7,7 @@ import pytest
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.persistence.rdb.values import load_value
+from pyredis_cluster.version import directive_for
 from tests.support.inprocess import Harness
 
 
@@ -122,3 +123,16 @@ def test_effects(server, line, events, propagated):
     effects = server.record_effects()
     assert server.events(*line.split()) == events
     assert effects == ([propagated.split()] if propagated else [])
+
+
+@pytest.mark.parametrize(
+    ("version", "lag", "read"), [("7.0", 4, 2), ("7.2", 2, 4), ("valkey-8.0", 4, 2), ("valkey-8.1", 4, 4)]
+)
+def test_the_counters_of_a_group_after_unread_entries_were_trimmed(version, lag, read):
+    server = Harness(**dict([directive_for(version)]))
+    read_one = "XREADGROUP GROUP g c COUNT 1 STREAMS s >"
+    for line in (*["XADD s * f v"] * 5, "XGROUP CREATE s g 0", read_one, "XTRIM s MAXLEN 2"):
+        run(server, line)
+    assert run(server, "XINFO GROUPS s")[0][10:] == [b"lag", lag]
+    run(server, read_one)
+    assert run(server, "XINFO GROUPS s")[0][8:10] == [b"entries-read", read]

@@ -12,17 +12,18 @@ from tests.support.inprocess import Harness
 
 MEMORY_BYTES = 40 << 20
 RESERVE_BYTES = 10 << 20
+DEPRECATED_API = {"lua-enable-deprecated-api": "yes"}
 
 
 @pytest.fixture
 def harness() -> Harness:
-    return Harness()
+    return Harness(**DEPRECATED_API)
 
 
 @pytest.fixture
 def small() -> Harness:
     """A server that stores a value of 20 MiB. Its scripts may use 40 MiB of memory."""
-    harness = Harness()
+    harness = Harness(**DEPRECATED_API)
     limits = Limits(memory_bytes=MEMORY_BYTES, reserve_bytes=RESERVE_BYTES)
     harness.state.scripting = Scripting(harness.state, limits)
     harness.run("SET", "large", b"x" * (20 << 20))
@@ -341,13 +342,19 @@ NESTED = """--[[ a reply is [[id, score], ...
 ]] return {[[a[[b]=]], '[[', "--[[", [=[[[]=]} -- [[ [["""
 
 
-@pytest.mark.parametrize("version", ["7.0", "7.4", "8.6", "valkey-8.1", "valkey-9.1"])
+@pytest.mark.parametrize("version", ["7.0", "7.2", "7.4", "8.6", "valkey-8.1", "valkey-9.1"])
 def test_long_strings_and_comments_may_contain_opening_brackets(version: str) -> None:
     harness = Harness(**dict([directive_for(version)]))
     assert run(harness, NESTED) == [b"a[[b]=", b"[[", b"--[[", b"[["]
     assert "user_script:2: unfinished long string" in str(run(harness, "return [[ [[\n"))
 
 
-@pytest.mark.parametrize("version", ["6.2", "7.2", "valkey-8.0"])
+@pytest.mark.parametrize("version", ["6.2", "valkey-8.0"])
 def test_older_servers_refuse_nested_brackets(version: str) -> None:
     assert "nesting of [[...]] is deprecated" in str(run(Harness(**dict([directive_for(version)])), NESTED))
+
+
+@pytest.mark.parametrize(("version", "has_it"), [("6.2", True), ("7.2", False), ("valkey-8.0", True)])
+def test_only_older_servers_have_the_deprecated_api_by_default(version: str, has_it: bool) -> None:
+    harness = Harness(**dict([directive_for(version)]))
+    assert (run(harness, "return type(getfenv)") == b"function") == has_it

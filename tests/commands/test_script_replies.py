@@ -57,7 +57,7 @@ REPLIES: dict[str, Any] = {
     "redis.setresp(4)": Error("ERR RESP version must be 2 or 3. script: SHA, on @user_script:1."),
     "return redis.sha1hex('')": b"da39a3ee5e6b4b0d3255bfef95601890afd80709",
     "return #ARGV .. #KEYS": b"11",
-    "return tostring(redis.REDIS_VERSION_NUM)": b"459269",
+    "return tostring(redis.REDIS_VERSION_NUM)": b"459275",
     "return redis.call()": Error(
         "ERR Please specify at least one argument for this redis lib call script: SHA, on @user_script:1."
     ),

@@ -131,7 +131,7 @@ def test_lolwut_draws_as_many_columns_and_rows_as_asked(harness: Harness, versio
     text = harness.run("LOLWUT", "VERSION", version, "7", "3").decode()
     *picture, empty, last, end = text.split("\n")
     assert [len(line) for line in picture] == [7, 7, 7]
-    assert (empty, last, end) == ("", "Redis ver. 7.2.5", "")
+    assert (empty, last, end) == ("", "Redis ver. 7.2.11", "")
 
 
 def test_lolwut_bounds_its_picture(harness: Harness) -> None:

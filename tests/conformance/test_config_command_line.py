@@ -223,7 +223,7 @@ def test_refused(oracle: Program, words: list[str], tmp_path: Path) -> None:
         pass
     with pytest.raises(ConfigFileError) as ours:
         our_config(arguments, tmp_path, stdin)
-    printed = re.sub(r"\(Redis [\d.]+\)", "(Redis 7.2.5)", theirs.value.output)
+    printed = re.sub(r"\(Redis [\d.]+\)", "(Redis 7.2.11)", theirs.value.output)
     printed = printed[printed.index("\n*** FATAL") :]
     assert re.sub(r"\(in [^\n]*\)\n$", "", str(ours.value)) == printed
 

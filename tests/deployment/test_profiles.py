@@ -159,7 +159,7 @@ def test_the_requests_of_other_nodes_are_not_reported(name):
     [
         ("azure-cache", "LPOS l a", "6.0.14"),
         ("azure-managed", "HEXPIRE h 9 FIELDS 1 f", "7.4.7"),
-        ("elasticache", "JSON.SET j $ 1", "7.2.5"),
+        ("elasticache", "JSON.SET j $ 1", "7.2.11"),
         ("memorystore@7.0", "EXPIRETIME a", "7.0.15"),
     ],
 )

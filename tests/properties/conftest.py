@@ -42,7 +42,10 @@ def started() -> Iterator[Servers]:
     """Start pyredis-cluster and Redis 7.2."""
     programs = our_program(), real_program("7.2")
     with contextlib.ExitStack() as stack:
-        running = [stack.enter_context(start_server(program)) for program in programs]
+        running = [
+            stack.enter_context(start_server(program, "--lua-enable-deprecated-api", "yes"))
+            for program in programs
+        ]
         yield Servers(*(stack.enter_context(server.connect()) for server in running))
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from itertools import islice
 
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import no_group_of_key
+from pyredis_cluster.commands.streams.read_counters import lag_of_redis, lag_of_valkey
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import LOADING, READONLY, STALE, Category
 from pyredis_cluster.execution.declarations.help import help_lines
@@ -62,7 +64,7 @@ def _stream(call: Call, key: bytes) -> Stream:
         ("7.2.0", "Added the `active-time` field, and changed the meaning of `seen-time`."),
     ),
 )
-def xinfo_stream(call: Call, argv: list[bytes], lag: Lag = Stream.lag) -> Reply:
+def xinfo_stream(call: Call, argv: list[bytes], lag: Lag = lag_of_redis) -> Reply:
     """XINFO STREAM key [FULL [COUNT count]]
 
     A map that describes the stream. With FULL, it contains the first `count` entries (10 by default, 0 for
@@ -104,7 +106,9 @@ _FIELDS_OF_7_0 = (
     *("max-deleted-entry-id", "entries-added", "recorded-first-entry-id"),
     *("entries-read", "lag"),
 )
-streams.before("7.2.0", "XINFO STREAM", wrap=without_fields("active-time"))
+streams.before("7.2.0", "XINFO STREAM", wrap=without_fields("active-time"))(
+    partial(xinfo_stream, lag=Stream.lag)
+)
 streams.before("7.0.0", "XINFO STREAM", wrap=without_fields(*_FIELDS_OF_7_0))
 
 
@@ -152,7 +156,7 @@ def _full_consumer(consumer: StreamConsumer, most: int | None) -> Reply:
     summary="Lists the consumer groups of a stream.",
     history=(("7.0.0", "Added the `entries-read` and `lag` fields"),),
 )
-def xinfo_groups(call: Call, argv: list[bytes], lag: Lag = Stream.lag) -> Reply:
+def xinfo_groups(call: Call, argv: list[bytes], lag: Lag = lag_of_redis) -> Reply:
     """XINFO GROUPS key
 
     An array with a map for each consumer group. Raises an error if there is no stream.
@@ -171,6 +175,10 @@ def xinfo_groups(call: Call, argv: list[bytes], lag: Lag = Stream.lag) -> Reply:
     ]
 
 
+for _since, _lag in (("valkey-8.0.0", Stream.lag), ("valkey-8.1.0", lag_of_valkey)):
+    streams.since(_since, "XINFO STREAM")(partial(xinfo_stream, lag=_lag))
+    streams.since(_since, "XINFO GROUPS")(partial(xinfo_groups, lag=_lag))
+streams.before("7.2.0", "XINFO GROUPS")(partial(xinfo_groups, lag=Stream.lag))
 streams.before("7.0.0", "XINFO GROUPS", wrap=without_fields(*_FIELDS_OF_7_0))
 
 

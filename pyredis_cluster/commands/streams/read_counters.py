@@ -1,13 +1,11 @@
-"""How newer versions count the entries that a consumer group has read, and has yet to read.
+"""Counts the entries that a consumer group has read, and has yet to read.
 
-Redis 7.2 miscounts if entries that the group has not read were deleted or trimmed.
+Redis 7.0 and Valkey 8.0 use the methods of `Stream` instead, which miscount if entries that the group has not
+read were deleted or trimmed.
 """
 
 from __future__ import annotations
 
-from functools import partial
-
-from pyredis_cluster.commands.streams.info import xinfo_groups, xinfo_stream
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import Handler
 from pyredis_cluster.execution.declarations.group import Group
@@ -41,7 +39,8 @@ def count_as_read(stream: Stream, group: StreamGroup, ids: list[StreamId]) -> No
         before = entry_id
 
 
-def _lag_of_valkey(stream: Stream, group: StreamGroup) -> int | None:
+def lag_of_valkey(stream: Stream, group: StreamGroup) -> int | None:
+    """How many entries `group` has yet to read, or None if that cannot be known."""
     if not stream.entries_added:
         return 0
     entries_read = group.entries_read
@@ -50,10 +49,11 @@ def _lag_of_valkey(stream: Stream, group: StreamGroup) -> int | None:
     return None if entries_read is None else stream.entries_added - entries_read
 
 
-def _lag_of_redis(stream: Stream, group: StreamGroup) -> int | None:
+def lag_of_redis(stream: Stream, group: StreamGroup) -> int | None:
+    """Like `lag_of_valkey`, but unread entries that were trimmed do not count."""
     if not stream.length or max(group.last_id, stream.max_deleted_id) < stream.first_id:
         return stream.length
-    return _lag_of_valkey(stream, group)
+    return lag_of_valkey(stream, group)
 
 
 @around
@@ -68,7 +68,4 @@ def _limiting_entries_read(handler: Handler, call: Call, argv: list[bytes]) -> R
     return reply
 
 
-for _since, _lag in (("7.4.0", _lag_of_redis), ("valkey-8.1.0", _lag_of_valkey)):
-    streams.since(_since, "XINFO STREAM")(partial(xinfo_stream, lag=_lag))
-    streams.since(_since, "XINFO GROUPS")(partial(xinfo_groups, lag=_lag))
 streams.since("8.2.0", "XGROUP CREATE", "XGROUP SETID", wrap=_limiting_entries_read)

@@ -8,7 +8,6 @@ from functools import partial
 
 from pyredis_cluster.commands.streams.claiming_reads import read_and_claim
 from pyredis_cluster.commands.streams.ids import INVALID_ID, parse_id
-from pyredis_cluster.commands.streams.read_counters import count_as_read
 from pyredis_cluster.commands.streams.read_options import read_options
 from pyredis_cluster.commands.streams.reads import NEWEST_IN_GROUP, READ_SYNTAX, ReadRules, xread, xreadgroup
 from pyredis_cluster.execution.call import Call
@@ -23,8 +22,8 @@ streams = Group("stream")
 
 _LAST_IN_GROUP = CommandError(NEWEST_IN_GROUP.message.replace(b"$", b"+"))
 
-_VALKEY_8_0 = ReadRules(scripts_may_block=True, propagates_counter=True)
-_VALKEY_8_1 = replace(_VALKEY_8_0, count_as_read=count_as_read)
+_VALKEY_8_1 = ReadRules(scripts_may_block=True, propagates_counter=True)
+_VALKEY_8_0 = replace(_VALKEY_8_1, count_as_read=Stream.count_as_read)
 _REDIS_7_4 = replace(_VALKEY_8_1, history_is_change=False)
 _REDIS_8_4 = replace(_REDIS_7_4, has_claim=True, claims_advance=False)
 

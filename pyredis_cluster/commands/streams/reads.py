@@ -10,6 +10,7 @@ from pyredis_cluster.commands.streams.effects import count_delivery, propagate_c
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import consumer_of
 from pyredis_cluster.commands.streams.ids import parse_id
+from pyredis_cluster.commands.streams.read_counters import count_as_read
 from pyredis_cluster.commands.streams.read_options import ReadOptions, read_options
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, WRITE
@@ -48,7 +49,7 @@ class ReadRules:
     """Whether replicas are told how many entries a group has read, even without NOACK."""
     claims_advance: bool = True
     """Whether the XCLAIM that is propagated for a new entry also advances the group's last id."""
-    count_as_read: Callable[[Stream, StreamGroup, list[StreamId]], None] = Stream.count_as_read
+    count_as_read: Callable[[Stream, StreamGroup, list[StreamId]], None] = count_as_read
 
 
 _RULES = ReadRules()
@@ -180,6 +181,9 @@ def xreadgroup(
     return call.block(options.keys, options.timeout_ms, NULL_ARRAY, Stream, needs_keys=True)
 
 
+streams.before("7.2.0", "XREADGROUP")(
+    partial(xreadgroup, rules=ReadRules(count_as_read=Stream.count_as_read))
+)
 streams.before(
     "7.2.0",
     "XREAD",

@@ -26,7 +26,7 @@ SCRIPTS: Declarations = [
         "Give scripts `getfenv`, `setfenv` and `newproxy`.",
         immutable=True,
         hidden=True,
-        since="7.4.0",
+        since="7.2.11",
     ),
     yes_no(
         "lua-enable-insecure-api",

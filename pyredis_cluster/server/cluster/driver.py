@@ -28,7 +28,7 @@ from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT, ServedSlots
 from pyredis_cluster.server.cluster.advertised_addresses import advertised_addresses
 from pyredis_cluster.server.cluster.bus import Bus
-from pyredis_cluster.server.cluster.channels import SHARD_PUBSUB, keys_before_channels
+from pyredis_cluster.server.cluster.channels import keys_before_channels, names_channels
 from pyredis_cluster.server.cluster.effects import carry_out, redirect_blocked
 from pyredis_cluster.server.cluster.nodes_file import NodesFile, NodesFileError
 from pyredis_cluster.server.cluster.settings import cluster_settings, watch_cluster_settings
@@ -312,11 +312,13 @@ class ClusterDriver(Cluster):
     ) -> CommandError | None:
         if is_transfer(self._cluster, slot, name):
             return None
+        if name == "sunsubscribe" and self.settings.unsubscribes_anywhere:
+            return None
         self._may_have_guests = True
         peek = session.call.db.peek
-        is_shard_pubsub = name in SHARD_PUBSUB
+        is_shard_pubsub = names_channels(self.settings, name)
         if name == "exec" and self.settings.routes_queued_channels:
-            keys, is_shard_pubsub = keys_before_channels(session, is_valkey=self.settings.is_valkey)
+            keys, is_shard_pubsub = keys_before_channels(self.settings, session)
 
         def count_missing() -> tuple[int, int]:
             missing = sum(peek(key) is None for key in keys)

@@ -108,6 +108,8 @@ def test_a_shard_shows_the_slots_of_its_new_primary():
     bench = bench_of("7.4")
     former = bench.peer(A)
     bench.state.join_shard(bench.peer(B, slots=[1, 2]), former.shard_id)
+    assert bench.core.shards_reply()[-1][b"slots"] == []
+    become_failed(bench.state, former)
     assert bench.core.shards_reply()[-1][b"slots"] == [1, 2]
 
 

@@ -72,8 +72,16 @@ def deposed_winner(version):
 @pytest.mark.parametrize(("version", "members"), [("7.0", "d"), ("7.2", "ade")])
 def test_shards_have_the_slots_of_a_replaced_primary(version, members):
     bench = node(B, version)
+    bench.hear(MessageType.FAIL, C, Failing(A))
     claims(bench, D, 4)
     assert shards(bench)[members] == [0, 9]
+
+
+@pytest.mark.parametrize(("version", "slots"), [("7.0", [10, 19]), ("7.2", []), ("valkey-8.0", [10, 19])])
+def test_the_slots_of_a_shard_whose_nodes_have_all_failed(version, slots):
+    bench = node(A, version)
+    bench.hear(MessageType.FAIL, C, Failing(B))
+    assert shards(bench)["b"] == slots
 
 
 @pytest.mark.parametrize(

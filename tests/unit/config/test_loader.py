@@ -108,7 +108,7 @@ def test_error_is_printed_as_redis_does_and_names_the_source() -> None:
     with pytest.raises(ConfigFileError) as error:
         start({"r.conf": b"port 1\n\n  maxmemory foo\t\n"}, "r.conf")
     assert str(error.value) == (
-        "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.5) ***\n"
+        "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.11) ***\n"
         "Reading the configuration file, at line 3\n"
         ">>> 'maxmemory foo'\n"
         "argument must be a memory value\n"
@@ -236,5 +236,5 @@ def test_checks_from_outside() -> None:
     with pytest.raises(ConfigFileError) as error:
         load(parse_command_line(["--logfile", "x"]), lambda path: b"", check_log_file=no_log)
     assert str(error.value) == (
-        "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.5) ***\nCan't open the log file: Permission denied\n"
+        "\n*** FATAL CONFIG FILE ERROR (Redis 7.2.11) ***\nCan't open the log file: Permission denied\n"
     )

@@ -163,3 +163,8 @@ def test_long_patterns_match_like_short_ones(monkeypatch: pytest.MonkeyPatch) ->
         for length in range(10):
             text = bytes(rng.choices(b"ab", k=length))
             assert long(text) == short(text), (pattern, text)
+
+
+def test_a_pattern_with_too_many_stars_matches_nothing() -> None:
+    assert glob_match(b"*?" * 1000 + b"*", b"a" * 2000)
+    assert not glob_match(b"*?" * 1001, b"a" * 2000)

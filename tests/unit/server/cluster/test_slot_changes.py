@@ -59,6 +59,17 @@ async def test_queued_writes_run_while_the_cluster_only_accepts_reads():
         assert await client.call("EXEC") == b"*1\r\n+OK\r\n"
 
 
+@pytest.mark.parametrize(
+    ("version", "down"), [("7.2", "a command while"), ("valkey-9.1", "a command 'get' while")]
+)
+@virtual_time
+async def test_the_errors_of_a_script_while_the_cluster_is_down(version, down):
+    async with two_shards(version) as (_, owner, _):
+        await reply(owner, f"CLUSTER DELSLOTS {SLOT}")
+        assert "a non local key" in await reply(owner, "EVAL redis.call('get','a') 0")
+        assert down in await reply(owner, "EVAL redis.call('get','b') 0")
+
+
 @virtual_time
 async def test_a_slot_that_is_assigned_again_at_once_causes_no_outage():
     async with two_shards() as (_, owner, _):
@@ -78,6 +89,14 @@ async def test_transactions_that_publish_in_a_migrating_slot(version, running):
         replies = [(await client.call("EXEC"))[:4] for client in clients]
         assert replies == [b"*2\r\n"] * running + [b"-ASK"] * (3 - running)
         assert await reply(target, "ASKING", "SPUBLISH a m") == ":0"
+
+
+@pytest.mark.parametrize(("version", "accepting"), [("7.0", 2), ("7.2", 1), ("8.6", 3), ("valkey-9.1", 2)])
+@virtual_time
+async def test_which_nodes_accept_sunsubscribe(version, accepting):
+    async with two_shards(version) as (cluster, owner, other):
+        replies = [await reply(node, "SUNSUBSCRIBE a") for node in (owner, replica_of(cluster, owner), other)]
+        assert [each.split()[0] for each in replies] == ["*3"] * accepting + ["-MOVED"] * (3 - accepting)
 
 
 @pytest.mark.parametrize(("version", "hides"), [("8.0", False), ("8.6", True), ("valkey-9.1", False)])
