@@ -1,6 +1,7 @@
 """Stores the baselines, JSON reports and replies that a released version gave for a small project.
 
-``python -m tests.released.finders CHECKOUT`` runs the package in CHECKOUT. The files are never written again.
+``python -m tests.released.finders CHECKOUT RELEASE`` runs the package in CHECKOUT, and stores the files of
+RELEASE. They are never written again.
 """
 
 from __future__ import annotations
@@ -13,14 +14,17 @@ import sys
 import tempfile
 from pathlib import Path
 
-STORED = Path(__file__).with_name("22644c7f")
+HERE = Path(__file__).parent
 PYTEST = "pytest -p pyredis_cluster.testing.plugin suite.py"
+CALLS = PYTEST.replace("suite.py", "stock_suite.py --redis-find-bugs")
 _RUN = "pyredis_cluster run --standalone"
 _SHOP = "report.json -- python shop.py"
 
 # The search finds a bug of the application with `expiry`, and the client's own retry with `lost_reply`.
 WITH_BASELINE = {
     "pytest-search": f"{PYTEST} --redis-fault-kinds=expiry,lost_reply --redis-find-bugs-json=report.json",
+    "pytest-calls": f"{CALLS} --redis-fault-kinds=concurrent_call,app_crash "
+    "--redis-find-bugs-json=report.json",
     "pytest-check": f"{PYTEST} --redis-cluster-check-json=report.json",
     "pytest-provider": f"{PYTEST} --redis-check-for=ours.toml --redis-cluster-check-json=report.json",
     "run-search": f"{_RUN} --find-bugs --fault-kinds expiry --faults-json {_SHOP}",
@@ -39,7 +43,15 @@ REPLIES = {
         'RENAME a b' 'MGET a b' 'SADD a 1 2 3 4 5 6 7 8' 'SELECT 1' 'CONFIG GET timeout'
         'CONFIG SET maxmemory-policy noeviction' 'EVAL return 0'
         'EVAL redis.call(ARGV[1]) 1 a TIME' 'EVAL redis.call(unpack(ARGV)) 1 a GET b'""",
+    "profile-version": "pyredis_cluster run --hosted older.toml -- python send.py 'KEYS *' 'EXPIRETIME a'",
 }
+
+
+RELEASES = {
+    "22644c7f": {*REPORTS, *REPLIES} - {"pytest-calls", "profile-version"},
+    "a760c98e": {*REPORTS, "profile-version"},
+}
+"""The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 
 
 def run(command: str, project: Path, *options: str, code: int = 0) -> str:
@@ -61,11 +73,14 @@ def run(command: str, project: Path, *options: str, code: int = 0) -> str:
 
 if __name__ == "__main__":
     os.environ["PYTHONPATH"] = os.path.abspath(sys.argv[1])
-    for name, each in (REPORTS | REPLIES).items():
+    stored = HERE / sys.argv[2]
+    stored.mkdir(exist_ok=True)
+    for name in RELEASES[stored.name]:
+        each = (REPORTS | REPLIES)[name]
         with tempfile.TemporaryDirectory() as directory:
-            copy = shutil.copytree(STORED / "project", Path(directory, "project"))
+            copy = shutil.copytree(HERE / "project", Path(directory, "project"))
             run(each, copy, code=int(name in REPORTS))
             text = (copy / "report.json").read_text().replace(sys.executable, "python").replace(directory, "")
-            (STORED / f"{name}.json").write_text(text)
+            (stored / f"{name}.json").write_text(text)
             if name in WITH_BASELINE:
-                run(each, copy, f"baseline={STORED / name}.txt", "baseline-update")
+                run(each, copy, f"baseline={stored / name}.txt", "baseline-update")

@@ -88,6 +88,11 @@ _USERS = """
 ACL SETUSER reader on >word ~key:* &news +@read (+set ~own:*) | ACL SAVE | ? ACL LIST
 ? CONFIG GET maxmemory | ? CONFIG GET requirepass
 """
+# Forms of Redis 7.0 that a release accepted as 6.2, and wrote to its AOF.
+_LATER_FORMS = """
+XADD stream 5-* a 1 | XGROUP CREATE stream group 0 ENTRIESREAD 0 | XGROUP SETID stream group 5 ENTRIESREAD 1
+? XRANGE stream - + | ? XINFO GROUPS stream
+"""
 _ONE = "--primaries 1 --replicas 0"
 _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
@@ -131,6 +136,16 @@ RELEASES = {
             _CLASSIC + _STREAMS_AND_FUNCTIONS + "? 1> DBSIZE | ? 2> CONFIG GET replicaof",
         ),
         "hosted": Sample(f"--hosted azure-managed {_AOF}", _CLASSIC + "? CONFIG GET timeout"),
+    },
+    "a760c98e": {
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS_AND_FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS),
+        "valkey-replica": Sample(f"--standalone --replicas 1 {_AOF} --valkey-version 9.1", _NEWER),
+        "hosted-version": Sample(
+            f"--hosted elasticache@valkey-8.0 {_AOF}", _CLASSIC + "? BITCOUNT {b}text 0"
+        ),
+        "later-forms": Sample(f"{_ONE} {_AOF} --redis-version 6.2", _LATER_FORMS),
+        "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
     },
 }
 

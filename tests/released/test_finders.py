@@ -6,14 +6,19 @@ import shutil
 
 import pytest
 
-from tests.released.finders import PYTEST, REPLIES, REPORTS, STORED, WITH_BASELINE, run
+from tests.released.finders import CALLS, HERE, PYTEST, RELEASES, REPLIES, REPORTS, WITH_BASELINE, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 @pytest.fixture
 def project(tmp_path):
-    return shutil.copytree(STORED / "project", tmp_path / "project")
+    return shutil.copytree(HERE / "project", tmp_path / "project")
+
+
+def each_stored(names):
+    cases = [(release, name) for release in RELEASES for name in names if name in RELEASES[release]]
+    return pytest.mark.parametrize(("release", "name"), cases)
 
 
 def read(path):
@@ -35,25 +40,34 @@ def fields(value, path=""):
     return found
 
 
-@pytest.mark.parametrize("name", REPORTS)
-def test_a_run_without_baseline_fails_and_reports_every_field(project, name):
+@each_stored(REPORTS)
+def test_a_run_without_baseline_fails_and_reports_every_field(project, release, name):
     run(REPORTS[name], project, code=1)
-    assert fields(read(STORED / f"{name}.json")) <= fields(read(project / "report.json"))
+    assert fields(read(HERE / release / f"{name}.json")) <= fields(read(project / "report.json"))
 
 
-@pytest.mark.parametrize("name", WITH_BASELINE)
-def test_a_run_with_the_baseline_passes(project, name):
-    shutil.copy(STORED / f"{name}.txt", project)
+@each_stored(WITH_BASELINE)
+def test_a_run_with_the_baseline_passes(project, release, name):
+    shutil.copy(HERE / release / f"{name}.txt", project)
     run(WITH_BASELINE[name], project, f"baseline={name}.txt")
     assert read(project / "report.json")["known"]
 
 
-@pytest.mark.parametrize("name", REPLIES)
-def test_a_point_or_profile_gives_the_same_replies(project, name):
+@each_stored(REPLIES)
+def test_a_point_or_profile_gives_the_same_replies(project, release, name):
     run(REPLIES[name], project)
-    assert replies(project / "report.json") == replies(STORED / f"{name}.json")
+    assert replies(project / "report.json") == replies(HERE / release / f"{name}.json")
 
 
-def test_pytest_replays_a_reported_point(project):
-    assert "expiry:get:1" in read(STORED / "pytest-search.json")["failed"]
+@pytest.mark.parametrize("release", RELEASES)
+def test_pytest_replays_a_reported_point(project, release):
+    assert "expiry:get:1" in read(HERE / release / "pytest-search.json")["failed"]
     assert "has no attribute 'decode'" in run(PYTEST, project, "fault-at=expiry:get:1", code=1)
+
+
+@pytest.mark.parametrize(
+    ("point", "rule"), [("concurrent_call:get:1", "race_condition"), ("app_crash:expire:1", "lost_ttl")]
+)
+def test_pytest_replays_a_fault_of_a_call(project, point, rule):
+    assert point in (HERE / "a760c98e" / "pytest-calls.json").read_text()
+    assert rule in run(CALLS, project, f"fault-at={point}", code=1)

@@ -2,7 +2,7 @@
 
 `released/` has the output of `python -m tests.support.surface` in each of them, less the private machinery
 that was deleted on purpose. `40686fb` called all but the testing API private, so its file lists only the
-import paths of packages that were rearranged since. The file of `22644c7f` lists the documented testing API.
+import paths of packages that were rearranged since. Later files list the documented testing API.
 `released/options/` has the result of `surface.options`.
 """
 
@@ -85,10 +85,11 @@ def test_every_call_is_still_possible():
     assert broken == []
 
 
-def test_every_option_is_still_declared():
+@pytest.mark.parametrize("release", ["22644c7f", "a760c98e"])
+def test_every_option_is_still_declared(release):
     here = Path(__file__).parent
     now = options(here.parent.parent)
-    for heading, names in json.loads((here / "released/options/22644c7f.json").read_bytes()).items():
+    for heading, names in json.loads((here / f"released/options/{release}.json").read_bytes()).items():
         assert set(names) <= set(now[heading]), heading
 
 
