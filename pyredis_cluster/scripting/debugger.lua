@@ -163,7 +163,7 @@ end
 
 for _, name in ipairs({'sha1hex', 'log', 'setresp', 'set_repl', 'acl_check_cmd'}) do
   local f = redis[name]
-  redis[name] = function(...)
+  redis[name] = f and function(...)
     local results = {finish(raw_pcall(f, ...))}
     return unpack(results)
   end

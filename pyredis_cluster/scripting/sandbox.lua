@@ -35,6 +35,7 @@ local to_int32 = support.to_int32
 local true_globals = raw_getfenv(0)
 local is_valkey = constants.VALKEY_VERSION ~= nil
 local is_of_7_4 = is_valkey or constants.REDIS_VERSION_NUM >= 0x70400
+local is_of_7_0 = constants.REDIS_VERSION_NUM >= 0x70000
 local OWN = getinfo(1, 'S').source
 
 local contents_of = support.contents_of
@@ -279,7 +280,10 @@ local function caught(ok, ...)
 end
 
 function globals.pcall(...)
-  if select('#', ...) == 0 then return end
+  if select('#', ...) == 0 then
+    if is_of_7_0 then return end
+    bad_argument(1, 'value expected')
+  end
   return caught(raw_pcall(...))
 end
 
@@ -375,6 +379,7 @@ end
 
 local redis = {call = native.call, pcall = native.pcall, acl_check_cmd = native.acl_check_cmd}
 for name, value in raw_pairs(constants) do redis[name] = value end
+if not is_of_7_0 then redis.acl_check_cmd, redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = nil end
 
 -- lupa's time grows with the square of the number of arguments, and it fails at about 8000 (LUAI_MAXCSTACK).
 -- So more arguments than this are passed in a table.
@@ -382,7 +387,7 @@ local MOST_ARGUMENTS = 50
 
 local function taking_more(name)
   local f = redis[name]
-  return function(...)
+  return f and function(...)
     local count = select('#', ...)
     if count <= MOST_ARGUMENTS then return (f(...)) end
     return (native.call_with_table(name, {...}, count))
@@ -416,6 +421,7 @@ function redis.error_reply(...)
   if select('#', ...) ~= 1 or type(message) ~= 'string' then
     return {err = 'ERR wrong number or type of arguments'}
   end
+  if not is_of_7_0 then return {err = message} end
   if sub(message, 1, 1) == '-' then message = sub(message, 2) end
   local code, rest = match(message, '^([^ ]*) (.*)$')
   if not code then code, rest = 'ERR', message end
@@ -554,12 +560,12 @@ local function special(out, value, is_2, depth)
     local text = format_double(field)
     return is_2 and bulk(text) or ',' .. text .. '\r\n'
   end
-  field = raw_rawget(value, 'big_number')
+  field = is_of_7_0 and raw_rawget(value, 'big_number')
   if type(field) == 'string' then
     field = one_line(field)
     return is_2 and bulk(field) or '(' .. field .. '\r\n'
   end
-  field = raw_rawget(value, 'verbatim_string')
+  field = is_of_7_0 and raw_rawget(value, 'verbatim_string')
   if type(field) == 'table' then
     local text, kind = raw_rawget(field, 'string'), raw_rawget(field, 'format')
     if type(text) == 'string' and type(kind) == 'string' then

@@ -27,6 +27,7 @@ class Scripts:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._has_engines = has(engine.version, "valkey-8.1.0")
+        self._has_flags = has(engine.version, "7.0.0")
         self._no_script = _NO_SCRIPT
         self.known: dict[bytes, Code] = {}
         self.source_bytes = 0
@@ -40,13 +41,18 @@ class Scripts:
         sha = sha1hex(source)
         script = self.use(sha)
         if script is None:
-            flags, body = split_shebang(source, has_engines=self._has_engines)
+            flags, body = self._split(source)
             if self.interpreter is None:
                 self.interpreter = self._engine.new_interpreter("eval.lua")
             function = self.interpreter.compile(body)
             script = self.known[sha] = Code(sha, source, flags, self.interpreter, function, is_eval=True)
             self.source_bytes += len(source)
         return script
+
+    def _split(self, source: bytes) -> tuple[ScriptFlag, bytes]:
+        if not self._has_flags:
+            return ScriptFlag.COMPATIBLE, source
+        return split_shebang(source, has_engines=self._has_engines)
 
     def load_for_ever(self, source: bytes) -> Code:
         """Compile a script of SCRIPT LOAD, unless it is known. Raises CommandError if it is invalid."""
@@ -76,7 +82,7 @@ class Scripts:
         if not source.startswith(b"#!"):
             return ScriptFlag.COMPATIBLE
         try:
-            return split_shebang(source, has_engines=self._has_engines)[0]
+            return self._split(source)[0]
         except CommandError as error:
             error.drop_frames()
             return None

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from pyredis_cluster.commands.streams.ids import parse_end, parse_id, parse_partial_id, parse_start
+from pyredis_cluster.commands.streams.ids import (
+    INVALID_ID,
+    parse_end,
+    parse_id,
+    parse_partial_id,
+    parse_start,
+)
 from pyredis_cluster.commands.streams.trim_options import TrimOptions
 from pyredis_cluster.config.events import NOTIFY_STREAM, NOTIFY_UNTOUCHED
 from pyredis_cluster.execution.call import Call
@@ -177,7 +183,19 @@ def _checked_id(call: Call, stream: Stream, given: StreamId | None, *, is_partia
     return given
 
 
-streams.before("7.0.0", "XADD", wrap=reworded("for 'xadd' command$", "for XADD"))
+class _OptionsOf62(TrimOptions):
+    """Refuses `ms-*` after the options of XADD."""
+
+    def take(self, argv: list[bytes], at: int) -> int:
+        if argv[at].endswith(b"-*"):
+            raise INVALID_ID
+        return super().take(argv, at)
+
+
+@streams.before("7.0.0", "XADD", wrap=reworded("for 'xadd' command$", "for XADD"))
+def xadd_of_6_2(call: Call, argv: list[bytes]) -> Reply:
+    """Like `xadd`, but raises an error for an id such as `5-*`."""
+    return xadd(call, argv, _OptionsOf62)
 
 
 @streams.command(

@@ -154,6 +154,25 @@ def xgroup_setid(call: Call, argv: list[bytes]) -> Reply:
     return OK
 
 
+# A primary or an AOF may still use ENTRIESREAD, since all versions propagate as 7.2 does.
+@streams.before("7.0.0", "XGROUP CREATE")
+def xgroup_create_of_6_2(call: Call, argv: list[bytes]) -> Reply:
+    """Like `xgroup_create`, but raises an error for more than one word after the id."""
+    if len(argv) > 6 and not call.session.obeys:
+        _stream(call, argv[2])
+        raise subcommand_syntax(argv)
+    return xgroup_create(call, argv)
+
+
+@streams.before("7.0.0", "XGROUP SETID")
+def xgroup_setid_of_6_2(call: Call, argv: list[bytes]) -> Reply:
+    """Like `xgroup_setid`, but raises an error for any word after the id."""
+    if len(argv) > 5 and not call.session.obeys:
+        _group(call, argv)
+        raise subcommand_syntax(argv)
+    return xgroup_setid(call, argv)
+
+
 @streams.command(
     "XGROUP DESTROY",
     arity=4,

@@ -49,6 +49,12 @@ def _before_last(call: Call, key: bytes, last_id: _LastId) -> bytes:
     return id_text(MIN_ID if last == MIN_ID else previous_id(last))
 
 
+def _last_id_of_valkey_8(stream: Stream) -> StreamId:
+    if stream.last_id == MIN_ID:
+        raise CommandError("ERR the stream last element ID is 0-0")
+    return stream.last_id
+
+
 def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
     """Run XREADGROUP of newer versions: refuse the id `+` with its own error, and handle CLAIM if given."""
     options = read_options(argv, is_group=True, is_script=False, has_claim=rules.has_claim)
@@ -70,7 +76,8 @@ def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
 _naming_plus = reworded(r"an ID or '\$'", "an ID, '+', or '$'")
 
 # If the last entry was deleted, Valkey returns nothing for `+`, and Redis the entry before it.
-streams.since("valkey-8.0.0", "XREAD")(partial(_xread, _VALKEY_8_0, lambda stream: stream.last_id))
+streams.since("valkey-8.0.0", "XREAD")(partial(_xread, _VALKEY_8_0, _last_id_of_valkey_8))
+streams.since("valkey-9.0.0", "XREAD")(partial(_xread, _VALKEY_8_0, lambda stream: stream.last_id))
 streams.since("7.4.0", "XREAD")(partial(_xread, _REDIS_7_4, Stream.newest_id))
 streams.since("8.0.0", "XREAD", wrap=_naming_plus)
 streams.since("8.4.0", "XREAD", wrap=_naming_plus)(partial(_xread, _REDIS_8_4, Stream.newest_id))
