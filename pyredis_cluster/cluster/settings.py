@@ -100,8 +100,6 @@ class ClusterSettings:
     """Whether EXEC tells shard channels from keys."""
     unsubscribes_like_keys: bool = True
     """Whether SUNSUBSCRIBE is redirected as if its channels were keys, for example from a replica."""
-    unsubscribes_anywhere: bool = False
-    """Whether SUNSUBSCRIBE is never redirected."""
     leaves_shard_channels: bool = False
     """Whether a replica that moves to another shard ends the subscriptions to the old shard's channels."""
     announces_new_primary: bool = False

@@ -312,8 +312,6 @@ class ClusterDriver(Cluster):
     ) -> CommandError | None:
         if is_transfer(self._cluster, slot, name):
             return None
-        if name == "sunsubscribe" and self.settings.unsubscribes_anywhere:
-            return None
         self._may_have_guests = True
         peek = session.call.db.peek
         is_shard_pubsub = names_channels(self.settings, name)

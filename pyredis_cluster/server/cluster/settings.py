@@ -60,7 +60,6 @@ _SINCE = {
     "unsubscribes_like_keys": "7.2.11",
     "leaves_shard_channels": "7.4.0,valkey-8.0.0",
     "has_secret": "8.0.0",
-    "unsubscribes_anywhere": "8.6.0",
     "announces_new_primary": "8.6.0,valkey-8.1.0",
     "is_valkey": "valkey-8.0.0",
     "ranks_failed_shards": "valkey-8.1.0",
