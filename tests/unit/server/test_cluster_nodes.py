@@ -202,6 +202,8 @@ async def test_waiting_clients_and_shard_subscribers_leave_with_the_slot(make: N
     node.server.state.pubsub.ssubscribe(subscriber.session, b"a")
     node.server.state.pubsub.ssubscribe(subscriber.session, b"b")
     node.run("CLUSTER DELSLOTS 15495")
+    assert not waiting.read_all()
+    node.cluster.tick()
     assert error(waiting.read_all()[0]) == "CLUSTERDOWN The cluster is down"
     assert subscriber.read_all() == [[b"sunsubscribe", b"a", 1]]
 
@@ -264,7 +266,8 @@ async def test_a_file_that_cannot_be_saved_ends_the_server(
     assert error(node.run("CLUSTER SAVECONFIG")).startswith(
         "ERR error saving the cluster node config: No space"
     )
-    node.run("CLUSTER BUMPEPOCH")
+    node.client.send("CLUSTER BUMPEPOCH")
+    assert not node.client.read_all()
     await asyncio.wait_for(node.server.stopped.wait(), 5)
     assert any("Fatal: can't update cluster config file." in line for line in node.lines)
     assert node.server.stopping.exit_code == 1

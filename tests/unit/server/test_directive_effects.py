@@ -57,6 +57,7 @@ ELSEWHERE = {
     "commands/test_tracking.py": "tracking-table-max-keys",
     "commands/test_latency.py": "latency-tracking latency-monitor-threshold",
     "commands/test_long_scripts.py": "busy-reply-threshold",
+    "commands/test_sandbox.py": "lua-enable-deprecated-api",
     "commands/test_info.py": "latency-tracking-info-percentiles",
     "unit/server/storage/test_snapshots.py": "dbfilename stop-writes-on-bgsave-error rdb-key-save-delay "
     "key-load-delay",
