@@ -6,6 +6,7 @@ import argparse
 import itertools
 import sys
 import time
+import traceback
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from difflib import SequenceMatcher
@@ -83,22 +84,26 @@ def main() -> int:
     args = _arguments()
     seeds = range(args.first, (args.last or args.first) + 1)
     histories = list(itertools.product(seeds, args.topology, args.version))
-    total: Counter[str] = Counter(compared=0)
+    total: Counter[str] = Counter()
     with ProcessPoolExecutor(min(args.jobs, len(histories))) as pool:
-        futures = []
+        futures = {}
         for history in histories:
             if 0 < len(futures) < args.jobs:
                 time.sleep(1.5)  # Many nodes that start at once would cause timeouts.
-            futures.append(pool.submit(_compare, *history, args))
+            futures[pool.submit(_compare, *history, args)] = history
         for future in as_completed(futures):
-            report, figures = future.result()
+            try:
+                report, figures = future.result()
+            except Exception:
+                report, figures = f"ERROR in {futures[future]}\n{traceback.format_exc()}", Counter(errors=1)
             print(report, flush=True)
             total.update(figures)
     print(
         f"{len(histories)} histories, {total['compared']} steps compared, {total['in_full']} of them in full;"
-        f" {total['noisy']} histories with noise, {total['different']} with a repeatable difference"
+        f" {total['noisy']} histories with noise, {total['different']} with a repeatable difference,"
+        f" {total['errors']} with an error"
     )
-    return int(total["different"] > 0 or total["compared"] == 0)
+    return int(total["different"] + total["errors"] > 0 or total["compared"] == 0)
 
 
 if __name__ == "__main__":

@@ -39,7 +39,7 @@ _SERVER_OPTIONS = (
     "--repl-ping-replica-period 3600 --repl-timeout 7200 --repl-diskless-sync-delay 0 --shutdown-timeout 1"
     " --notify-keyspace-events EA --cluster-node-timeout 1000"
 )
-_SENTINEL_PACE = "SENTINEL DEBUG info-period 300 ping-period 200 tilt-period 500"
+_SENTINEL_PACE = "SENTINEL DEBUG ping-period 300 ask-period 200 tilt-period 500"
 
 
 class Deployment(ExitStack):
@@ -91,7 +91,7 @@ class Deployment(ExitStack):
             lines = [
                 f"sentinel monitor main 127.0.0.1 {ports[0]} {2 if node == LEADER else 4}",
                 "sentinel down-after-milliseconds main 1000",
-                f"sentinel failover-timeout main {2000 if node == LEADER else 600_000}",
+                f"sentinel failover-timeout main {4000 if node == LEADER else 600_000}",
             ]
         else:
             lines = [f"replica-priority {node + 1}", f"replicaof 127.0.0.1 {ports[0]}" if node else ""]
@@ -99,7 +99,8 @@ class Deployment(ExitStack):
 
     def _prepare(self, node: int) -> None:
         if self.is_sentinel(node):
-            self.ask(node, f"{_SENTINEL_PACE} publish-period {200 if node == LEADER else 1000}")
+            info_ms, hello_ms = (500, 250) if node == LEADER else (2000, 1500)
+            self.ask(node, f"{_SENTINEL_PACE} info-period {info_ms} publish-period {hello_ms}")
 
     def play(self, step: str, client: str) -> None:
         """Run the actions of a step. Requests that name no bystander use connections named `client`."""
