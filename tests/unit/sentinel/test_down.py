@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pyredis_cluster.sentinel import admin, describe
+from pyredis_cluster.sentinel.instance import MASTER_DOWN
 from pyredis_cluster.sentinel.ready import ErrorReply
+from pyredis_cluster.version import version
 from tests.unit.sentinel.bench import OTHER_ID, Bench, closed, logged, sent, told, types
 from tests.unit.sentinel.world import World
 
@@ -193,3 +195,19 @@ def test_a_quorum_of_one_needs_nobody_else() -> None:
     master.freeze()
     world.run_until(lambda: "+odown" in world.sentinels[0].types())
     assert world.sentinels[0].told("+odown") == ["master mymaster 127.0.0.1 6390 #quorum 1/1"]
+
+
+@pytest.mark.parametrize(("name", "stays"), [("8.8", False), ("valkey-9.0", False), ("valkey-9.1", True)])
+def test_opinions_about_a_master_that_is_up_again(name: str, stays: bool) -> None:
+    world = World()
+    master, _ = world.group(0, 2)
+    sentinel = world.sentinels[0]
+    sentinel.settings.version = version(name)
+    world.run(10_000)
+    master.freeze()
+    world.run_until(lambda: "+odown" in sentinel.types())
+    world.sentinels[1].freeze()
+    master.thaw()
+    world.run(10_000)
+    [other] = sentinel.core.state.masters[b"mymaster"].sentinels.values()
+    assert bool(other.flags & MASTER_DOWN) == stays
