@@ -485,7 +485,7 @@ def redirection(session: Session, entry: Entry, argv: list[bytes]) -> CommandErr
 def routed_keys(session: Session, entry: Entry, argv: list[bytes]) -> list[bytes]:
     """The keys by which a cluster routes a request. For EXEC, these are the keys of all queued requests."""
     is_exec = entry.command.name == "exec"
-    requests = session.transaction.requests if is_exec and session.transaction else [(entry, argv)]
+    requests = session.transaction.kept_requests if is_exec and session.transaction else [(entry, argv)]
     return [words[position] for each, words in requests for position in key_positions(each, words)]
 
 

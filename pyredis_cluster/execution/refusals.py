@@ -24,6 +24,10 @@ class Refusals:
     """
     needs_memory_to_queue: bool = True
     """Whether requests after MULTI are refused while memory is short, even if they need no memory."""
+    empties_failed_transaction: bool = False
+    """Whether an EXEC that will fail anyway is neither refused nor redirected for its queued requests."""
+    routes_script_calls_first: bool = False
+    """Whether a script's command is checked for memory and its slot first, and for a stale replica last."""
     not_in_multi: str = "Command not allowed inside a transaction"
     """The error for a command with the flag NO_MULTI. `%s` stands for its name."""
     joins_quotes: bool = False
@@ -84,8 +88,9 @@ _SINCE_7_4 = replace(
 _SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
 _SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, checks_arity_for_scripts=True)
 _SINCE_8_8 = replace(_SINCE_8_6, sorts_hexadecimal=True, tracks_despite_overlap=False)
+_VALKEY_8_0 = replace(_SINCE_7_4, empties_failed_transaction=True)
 _VALKEY_9_0 = replace(
-    _SINCE_7_4,
+    _VALKEY_8_0,
     not_in_multi="Command '%s' not allowed inside a transaction",
     joins_quotes=True,
     asks_for_login_first=True,
@@ -93,6 +98,7 @@ _VALKEY_9_0 = replace(
 )
 _VALKEY_9_1 = replace(
     _VALKEY_9_0,
+    routes_script_calls_first=True,
     sorts_plain_numbers_only=True,
     tracks_despite_overlap=False,
     not_local_in_script=(
@@ -121,7 +127,7 @@ def refusals_of(of: Version) -> Refusals:
     if has(of, "valkey-9.0.0"):
         return _VALKEY_9_1 if has(of, "valkey-9.1.0") else _VALKEY_9_0
     if has(of, "7.4.0,valkey-8.0.0"):
-        return _SINCE_7_4
+        return _VALKEY_8_0 if has(of, "valkey-8.0.0") else _SINCE_7_4
     if of >= version("7.2"):
         return _REDIS_7_2
     return _REDIS_7_0 if of >= version("7.0") else _BEFORE_7_0

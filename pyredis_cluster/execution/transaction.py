@@ -36,6 +36,12 @@ class Transaction:
         """The execution of the transaction, after EXEC."""
         session.set_gate(GATE_MULTI, True)
 
+    @property
+    def kept_requests(self) -> list[tuple[Entry, list[bytes]]]:
+        """The queued requests that a real server still has. Valkey drops them once EXEC is sure to fail."""
+        will_fail = self.is_doomed or self._session.is_dirty_cas
+        return [] if will_fail and self._session.server.refusals.empties_failed_transaction else self.requests
+
     def queue(self, entry: Entry, argv: list[bytes]) -> None:
         """Queue a request for EXEC. Does nothing if EXEC will fail anyway."""
         if self.is_doomed or self._session.is_dirty_cas:
@@ -47,7 +53,9 @@ class Transaction:
 
     def flags(self) -> set[CommandFlag]:
         """The flags of each queued request. O(requests)."""
-        return {self._declared.get(at, entry.command.flags) for at, (entry, _) in enumerate(self.requests)}
+        return {
+            self._declared.get(at, entry.command.flags) for at, (entry, _) in enumerate(self.kept_requests)
+        }
 
     def final_database(self) -> int:
         """The database that will be selected after the requests that are queued so far. Amortised O(1)."""
@@ -61,7 +69,7 @@ class Transaction:
     @property
     def queued_bytes(self) -> int:
         """The size of the queued arguments with Redis's overhead for them."""
-        return sum(8 * len(argv) + sum(map(len, argv)) for _, argv in self.requests)
+        return sum(8 * len(argv) + sum(map(len, argv)) for _, argv in self.kept_requests)
 
     def discard(self) -> None:
         """End the transaction without running it, and forget the watched keys."""

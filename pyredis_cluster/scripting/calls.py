@@ -238,8 +238,12 @@ class ScriptSession(Session):
         if entry.is_noscript and not server.debug.allows_all_in_scripts:
             return NOT_FROM_SCRIPT
         obeys = run.caller.obeys
-        if server.gate & GATE_LINK_DOWN and STALE not in entry.command.flags and not obeys:
+        routes_first = server.refusals.routes_script_calls_first and not obeys
+        is_stale = server.gate & GATE_LINK_DOWN and STALE not in entry.command.flags and not obeys
+        if is_stale and not routes_first:
             return _STALE
+        if routes_first and self._lacks_memory(run, entry):
+            return OUT_OF_MEMORY
         if not self.user.allows_everything:
             refusal = refusal_in_script(self, run.caller, entry.command, argv)
             if refusal is not None:
@@ -248,14 +252,11 @@ class ScriptSession(Session):
             refusal = server.service.refusal_in_script(run.caller, run.argv, entry, argv)
             if refusal is not None:
                 return refusal
-        if run.is_read_only and entry.may_write:
-            return _READ_ONLY
-        if entry.is_write and not run.has_written:
-            if not obeys:
-                refusal = self._write_refusal(run, entry)
-                if refusal is not None:
-                    return refusal
-            run.has_written = True
+        refusal = self._write_refusal(run, entry) if entry.may_write else None
+        if refusal is not None or is_stale:
+            redirected = redirection(self, entry, argv) if routes_first and server.cluster else None
+            return self._not_local(entry, redirected) if redirected else refusal or _STALE
+        run.has_written |= entry.is_write
         for interceptor in server.interceptors:
             interceptor.script_calls(run.caller, run.argv, entry, argv)
         if server.cluster is not None and not obeys:
@@ -263,33 +264,38 @@ class ScriptSession(Session):
         return None
 
     def _write_refusal(self, run: ScriptRun, entry: Entry) -> CommandError | None:
-        """The error if the server's state forbids the first write of a script, else None.
+        """The error if the script must not write, else None.
 
-        Later writes are never refused for that reason.
+        The server's state can only forbid the first write of a script.
         """
         server = self.server
+        if run.is_read_only:
+            return _READ_ONLY
+        if not entry.is_write or run.has_written or run.caller.obeys:
+            return None
         if server.gate & GATE_STOP_WRITES:
             stopped = server.write_stops.refusal(is_write=True, is_ping=False)
             if stopped is not None:
                 return stopped
-        if (
-            DENYOOM in entry.command.flags
-            and not run.code.allows_oom
-            and server.maxmemory
-            and server.is_out_of_memory
-        ):
-            return OUT_OF_MEMORY
-        return None
+        return OUT_OF_MEMORY if self._lacks_memory(run, entry) else None
+
+    def _lacks_memory(self, run: ScriptRun, entry: Entry) -> bool:
+        is_full = self.server.maxmemory > 0 and self.server.is_out_of_memory
+        return is_full and DENYOOM in entry.command.flags and not (run.code.allows_oom or run.has_written)
+
+    def _not_local(self, entry: Entry, redirected: CommandError) -> CommandError:
+        """The error that a script gets instead of a redirection."""
+        for start, text in self.server.refusals.not_local_in_script:
+            if redirected.message.startswith(start):
+                return CommandError("ERR " + text.replace("%s", entry.command.name))
+        if redirected.message.startswith(b"CLUSTERDOWN The cluster is down"):
+            return _DOWN_FOR_WRITES if b"only accepts read" in redirected.message else _DOWN
+        return _NOT_LOCAL
 
     def _cluster_refusal(self, run: ScriptRun, entry: Entry, argv: Request) -> CommandError | None:
         redirected = redirection(self, entry, argv)
         if redirected is not None:
-            for start, text in self.server.refusals.not_local_in_script:
-                if redirected.message.startswith(start):
-                    return CommandError("ERR " + text.replace("%s", entry.command.name))
-            if redirected.message.startswith(b"CLUSTERDOWN The cluster is down"):
-                return _DOWN_FOR_WRITES if b"only accepts read" in redirected.message else _DOWN
-            return _NOT_LOCAL
+            return self._not_local(entry, redirected)
         if run.code.allows_cross_slot:
             return None
         positions = key_positions(entry, argv)

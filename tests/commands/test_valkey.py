@@ -123,3 +123,24 @@ def test_the_command_line_overrides_the_product_of_the_file():
     assert b'primaryauth "secret"' in new
     assert b"dynamic-hz" not in new
     assert load_text(new).release == "9.1.2"
+
+
+@pytest.mark.parametrize("is_valkey", [True, False])
+@pytest.mark.parametrize("is_doomed", [True, False])
+def test_a_transaction_that_will_fail_drops_its_requests(is_valkey, is_doomed):
+    server = Harness(valkey_version="8.0") if is_valkey else Harness()
+    for request in ("WATCH k", "MULTI", "INCR k"):
+        server.run(request)
+    if is_doomed:
+        server.run("UNKNOWN")
+    else:
+        server.connect().run("SET k 1")
+    server.state.write_stops.set_read_only(True)
+    usual_reply = "previous errors" if is_doomed else "None"
+    assert (usual_reply if is_valkey else "READONLY") in str(server.run("EXEC"))
+
+
+@pytest.mark.parametrize(("number", "error"), [("9.0", "ERR Write commands"), ("9.1", "OOM")])
+def test_the_memory_for_a_command_of_a_script_is_checked_first(number, error):
+    server = Harness(valkey_version=number, maxmemory=1)
+    assert str(server.run("EVAL_RO", "redis.call('INCR', 'k')", "0")).startswith(error)

@@ -46,7 +46,7 @@ def client_line(session: Session) -> bytes:
         len(session.channels),
         len(session.patterns),
         len(session.shard_channels),
-        len(transaction.requests) if transaction is not None else -1,
+        len(transaction.kept_requests) if transaction is not None else -1,
         *memory,
         b"rw" if _waits_to_write(session, memory) else b"r",
         entry.command.name.encode() if entry is not None else b"NULL",

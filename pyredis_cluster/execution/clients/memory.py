@@ -147,8 +147,8 @@ def _overhead_bytes(session: Session, transaction: Transaction | None) -> int:
     The prefixes are those of CLIENT TRACKING. The texts in these lists and tables are not counted.
     """
     total = _WATCHED_KEY_BYTES * len(session.watched)
-    if transaction is not None and transaction.requests:
-        total += _QUEUED_REQUEST_BYTES * _next_power_of_two(max(2, len(transaction.requests)))
+    if transaction is not None and transaction.kept_requests:
+        total += _QUEUED_REQUEST_BYTES * _next_power_of_two(max(2, len(transaction.kept_requests)))
     if session.gate & GATE_SUBSCRIBED:
         total += sum(map(_table_bytes, (session.channels, session.patterns, session.shard_channels)))
     if session.tracking is not None and session.tracking.prefixes:

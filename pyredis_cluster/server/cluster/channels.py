@@ -25,7 +25,7 @@ def keys_before_channels(settings: ClusterSettings, session: Session) -> tuple[l
     Redis stops looking at the first shard channel. Valkey looks for no key if any pub/sub command is queued.
     """
     keys: list[bytes] = []
-    for entry, words in session.transaction.requests if session.transaction is not None else ():
+    for entry, words in session.transaction.kept_requests if session.transaction is not None else ():
         if settings.is_valkey and PUBSUB in entry.command.flags:
             return [], True
         if names_channels(settings, entry.command.name):

@@ -29,7 +29,7 @@ def across_databases(query: Query, session: Session, argv: list[bytes]) -> Query
     is_exec = entry.command.name == "exec"
     databases, db = session.call.keyspace.databases, session.call.db
     exists: list[bool] = []
-    for each, words in transaction.requests if transaction is not None and is_exec else [(entry, argv)]:
+    for each, words in transaction.kept_requests if transaction is not None and is_exec else [(entry, argv)]:
         name = each.command.name
         if name == "move" or (name == "copy" and _names_other_database(words[3:], db.index)):
             return query._replace(crosses_databases=True)
