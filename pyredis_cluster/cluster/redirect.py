@@ -147,11 +147,11 @@ def _redirect_open_slot(
     Returns (True, None) if the command may run here, and (False, redirection) if not. Returns (False, None)
     if the caller must decide as for a slot that is not being moved.
     """
-    if state.myself.is_replica and (query.is_write or not query.session_is_readonly):
+    if state.myself.is_replica and not query.session_is_readonly:
         return False, None
     if query.crosses_databases:
         return False, _TRY_AGAIN
-    if query.is_migrate:
+    if query.is_migrate and state.myself.is_primary:
         return True, None
     # Shard channels stay with the owner while the keys are migrated, so they are never missing.
     if query.is_shard_pubsub and not query.is_exec:

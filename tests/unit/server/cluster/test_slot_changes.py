@@ -99,6 +99,18 @@ async def test_which_nodes_accept_sunsubscribe(version, accepting):
         assert [each.split()[0] for each in replies] == ["*3"] * accepting + ["-MOVED"] * (3 - accepting)
 
 
+@virtual_time
+async def test_a_replica_of_valkey_redirects_writes_to_the_target_of_a_migration():
+    async with two_shards("valkey-9.1") as (cluster, source, target):
+        await begin_migration(source, target)
+        replica = replica_of(cluster, source)
+        assert await reply(replica, "READONLY", "SET a v") == f"-ASK {SLOT} {target.address}"
+        assert await reply(replica, "READONLY", "DEL {a}s") == f"-MOVED {SLOT} {source.address}"
+        assert (await reply(replica_of(cluster, target), "READONLY", "ASKING", "SET a v")).startswith(
+            "-READONLY"
+        )
+
+
 @pytest.mark.parametrize(("version", "hides"), [("8.0", False), ("8.6", True), ("valkey-9.1", False)])
 @virtual_time
 async def test_keys_of_other_shards_are_hidden(version, hides):
