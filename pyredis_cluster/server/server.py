@@ -325,10 +325,10 @@ class Server:
             self.state,
             self.log,
             self.wire(BUS),
+            self.freezer,
             self.disk,
             self.stopping.fail,
         )
-        self.cluster.bus.freeze_with(self.freezer)
         self.stopping.on_stop.append(self.cluster.save_rest)
         if has(self.config.version, "8.4.0,valkey-9.0.0"):
             from pyredis_cluster.server.cluster.migration.driver import MigrationDriver

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.cluster.framer import Framer
 from pyredis_cluster.cluster.messages import BusProtocolError
-from pyredis_cluster.server.freeze import Freezer
 from pyredis_cluster.server.net.listeners import ListenError, could_not_listen
 from pyredis_cluster.server.net.network import address_of, send
 from pyredis_cluster.server.net.paced import PacedProtocol
@@ -19,6 +18,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.cluster.messages import Header
     from pyredis_cluster.cluster.ready import Connect
     from pyredis_cluster.config.config import Config
+    from pyredis_cluster.server.freeze import Freezer
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.net.network import Accepting, Wire
 
@@ -41,6 +41,7 @@ class Bus:
         config: Config,
         log: Log,
         wire: Wire,
+        freezer: Freezer,
         *,
         update_time: Callable[[], object],
         work_done: Callable[[], None],
@@ -55,13 +56,15 @@ class Bus:
         self.tap: Callable[[Header], None] | None = None
         """Is told of each received message, while a live page shows them."""
         self.serves = False
-        self.freezer = Freezer(wire.loop)
+        self.freezer = freezer
         self._config = config
         self._wire = wire
         self._listeners: list[Accepting] = []
         self._links: dict[int, BusLink] = {}
         self._connecting: dict[int, asyncio.Task[None]] = {}
         self._early: dict[int, list[bytes]] = {}
+        freezer.on_freeze.append(self._update_accepting)
+        freezer.on_thaw.append(self._accept_in_turn)
 
     def listen(self, port: int) -> None:
         """Listen on every address of `bind`. Connections are accepted after `serve`.
@@ -152,12 +155,6 @@ class Bus:
             link.unsent_bytes() + link.framer.buffered_bytes + _LINK_OVERHEAD_BYTES for link in self._all()
         )
         return early + links
-
-    def freeze_with(self, freezer: Freezer) -> None:
-        """Let connections and messages wait while the server is frozen. Call this before `listen`."""
-        self.freezer = freezer
-        freezer.on_freeze.append(self._update_accepting)
-        freezer.on_thaw.append(self._accept_in_turn)
 
     def _accept_in_turn(self) -> None:
         self.freezer.turns.add(self._update_accepting)

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.server.cluster.maintenance import ClusterMaintenance
+    from pyredis_cluster.server.freeze import Freezer
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.server.net.network import Wire
     from pyredis_cluster.system import Disk
@@ -63,6 +64,7 @@ class ClusterDriver(Cluster):
         state: ServerState,
         log: Log,
         wire: Wire,
+        freezer: Freezer,
         disk: Disk,
         fail: Callable[[], object],
     ) -> None:
@@ -104,7 +106,9 @@ class ClusterDriver(Cluster):
             log.warning(str(error))
             raise ClusterStartError from None
         self._cluster = self.core.state
-        self.bus = Bus(self.core, config, log, wire, update_time=state.update_time, work_done=self._work_done)
+        self.bus = Bus(
+            self.core, config, log, wire, freezer, update_time=state.update_time, work_done=self._work_done
+        )
         watch_cluster_settings(config, self.settings, self._settings_changed)
         state.cluster = self
         state.served_slots = self.core.served
