@@ -103,6 +103,7 @@ async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
 async def _take_over(replica: LocalNode, force: bool, limit_s: float) -> None:
     attempts = max(1, round(limit_s / _FAIL_OVER_S))
     for left in reversed(range(attempts)):
+        driver_of(replica).announce()  # The primary ignores a node that it does not know as its replica yet.
         driver_of(replica).fail_over(force=force, takeover=False)
         try:
             is_primary = lambda: replica.is_up and not replica.is_replica  # noqa: E731

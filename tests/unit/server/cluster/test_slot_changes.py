@@ -144,3 +144,13 @@ async def test_the_test_api_skips_the_wait_between_elections(resets):
             assert cluster.node_for(0) is node
             if resets and node is first:
                 await cluster.reset()
+
+
+@virtual_time
+async def test_failovers_of_the_test_api_can_follow_each_other_at_once():
+    async with Cluster(config={"cluster-node-timeout": 60_000}) as cluster:
+        first = cluster.primaries[0]
+        for node in [replica_of(cluster, first), first] * 3:
+            await asyncio.sleep(0.01)
+            await cluster.fail_over(node, limit_s=2)
+            assert cluster.node_for(0) is node
