@@ -172,7 +172,10 @@ class ClientConnection(PacedProtocol):
                 or (size < _CHECK_OUTPUT_BYTES and size <= session.buffers.reply_peak)
                 or self._takes_large_output(session, wire)
             ):
-                send(self._transport, wire)
+                if self._transport is None or self._transport.is_closing():
+                    session.close(after_flush=True)  # As in Redis, the rest of a pipeline is dropped.
+                else:
+                    self._transport.write(wire)
         if session.pending or not self._is_writable:
             if not self._is_writable:
                 self.flush()

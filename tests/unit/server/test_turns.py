@@ -59,6 +59,17 @@ async def test_a_client_that_has_finished_sending_gets_all_replies(faults):
         assert await client.read_to_end() == OK + PONG * 5000
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="relies on a reset that arrives at once")
+@pytest.mark.both_loops
+async def test_the_pipeline_of_a_client_that_has_left_ends_when_a_reply_fails():
+    async with serving() as server, peer(server) as other:
+        with socket.create_connection(("127.0.0.1", server.port)) as client:
+            await until(lambda: len(server.clients.connections) == 2)
+            client.sendall(encode(["INCR", "n"]) * 3000)
+        await until(lambda: len(server.clients.connections) == 1)
+        assert 780 < int((await other.call("GET", "n")).split()[1]) < 3000
+
+
 def test_requests_run_in_the_order_in_which_their_clients_began_to_wait():
     async def scenario(world):
         server = await world.serve()
