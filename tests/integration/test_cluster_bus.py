@@ -262,5 +262,5 @@ def test_what_real_servers_send_is_decoded_and_encoded_byte_by_byte(name: str) -
         assert message.header.sender == id_of(server)
         assert message.header.slots == from_slots([0, 5, 16383])
         assert isinstance(message.body, Gossip)
-        # Redis 7.4 sends no extensions to a node that it does not know yet.
-        assert message.body.extensions.hostname == ("" if name == REDIS_7_4 else "node.example")
+        # Redis 7.2 and 7.4 send no extensions to a node that they do not know yet.
+        assert message.body.extensions.hostname == ("" if name in (REDIS_7_2, REDIS_7_4) else "node.example")
