@@ -45,7 +45,9 @@ class Freezer:
         self._stop_timer()
         self._until_s = until_s
         if until_s < math.inf:
-            self._handle = self._loop.call_at(until_s, self.thaw)
+            # uvloop's clock has whole milliseconds, so its timers can be that much early.
+            margin_s = 0.001 if duration_ms and type(self._loop).__module__.startswith("uvloop") else 0
+            self._handle = self._loop.call_at(until_s + margin_s, self.thaw)
         self.is_paused = True
         self._update()
 
