@@ -9,10 +9,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.execution.clients.gate_bits import GATE_BLOCKED, GATE_POSTPONED, GATE_REPLICA
+from pyredis_cluster.execution.clients.buffers import REPLY_BUFFER_BYTES
+from pyredis_cluster.execution.clients.gate_bits import (
+    GATE_BLOCKED,
+    GATE_POSTPONED,
+    GATE_REPLICA,
+    GATE_UNAUTHENTICATED,
+)
 from pyredis_cluster.execution.clients.rotation import Rotation
 from pyredis_cluster.execution.messages.pubsub import is_subscribed
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -107,6 +114,8 @@ class OutputLimits:
             # A replica's hard limit is at least the backlog size. If it were disconnected for less unsent
             # data, it could request the same data again at once with a partial sync.
             hard_bytes = max(hard_bytes, self._state.config.integer("repl-backlog-size"))
+        if session.gate & GATE_UNAUTHENTICATED and has(self._state.version, "7.2.8,valkey-8.1.0"):
+            hard_bytes = REPLY_BUFFER_BYTES + 1
         if hard_bytes and pending_bytes >= hard_bytes:
             self._close(connection, session)
             return True

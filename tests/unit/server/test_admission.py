@@ -106,3 +106,13 @@ class TestAddresses:
             assert session.local_address == f"127.0.0.1:{server.port}"
             assert session.fd > 0
             assert f"Accepted {host}:{port}" in server.logged()
+
+
+@pytest.mark.parametrize(
+    ("version", "requests", "replies"), [("7.2", 481, 481), ("7.2", 482, 0), ("6.2", 482, 482)]
+)
+async def test_output_is_limited_before_the_login(version, requests, replies):
+    async with serving(requirepass="secret", redis_version=version) as server, peer(server) as client:
+        client.send(b"GET k\r\n" * requests)
+        client.writer.write_eof()
+        assert (await client.read_to_end()).count(b"-NOAUTH") == replies
