@@ -97,7 +97,7 @@ def main() -> int:
             except Exception:
                 report, figures = f"ERROR in {futures[future]}\n{traceback.format_exc()}", Counter(errors=1)
             print(report, flush=True)
-            total.update(figures)
+            total += figures
     print(
         f"{len(histories)} histories, {total['compared']} steps compared, {total['in_full']} of them in full;"
         f" {total['noisy']} histories with noise, {total['different']} with a repeatable difference,"
