@@ -108,6 +108,8 @@ class ClusterSettings:
     """Whether CLUSTER FAILOVER, or another node that takes the epoch, starts an election over."""
     fails_promptly: bool = False
     """Whether a node can be marked as FAIL without a new report: on a timeout, or for a changed id."""
+    names_forgotten_to_all: bool = False
+    """Whether an unknown node, such as one that was forgotten itself, hears which nodes are forgotten."""
     meets_again: bool = False
     """Whether a known node that opens no link to this one, as after CLUSTER RESET SOFT, gets a MEET."""
     checks_replica_claims: bool = False

@@ -66,6 +66,7 @@ _SINCE = {
     "votes_again": "valkey-8.1.0",
     "restarts_elections": "valkey-8.1.0",
     "fails_promptly": "valkey-8.1.0",
+    "names_forgotten_to_all": "valkey-8.1.0",
     "meets_again": "valkey-8.1.0",
     "checks_replica_claims": "valkey-8.1.0",
     "drops_keys_of_last_slot": "valkey-8.1.0",

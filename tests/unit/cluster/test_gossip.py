@@ -255,6 +255,17 @@ def test_a_forgotten_node_extension_forgets(bench: Bench) -> None:
     bench.state.check()
 
 
+@pytest.mark.parametrize("to_all", [False, True])
+def test_whether_an_unknown_node_hears_of_forgotten_ones(to_all: bool) -> None:
+    bench = Bench(names_forgotten_to_all=to_all)
+    bench.peer(A)
+    bench.peer(B)
+    bench.hear(MessageType.PING, A, Gossip((), Extensions(forgotten=(ForgottenNode(B, 60),))))
+    [(_, pong)] = sent(bench.hear(MessageType.PING, C))
+    assert isinstance(pong.body, Gossip)
+    assert bool(pong.body.extensions.forgotten) == to_all
+
+
 def test_shard_ids_are_told_or_shared_with_the_primary(bench: Bench) -> None:
     primary = bench.peer(A)
     replica = bench.peer(B, primary=A)
