@@ -7,6 +7,7 @@ Each file is a line. Words may be quoted as in redis.conf; keywords may have any
     file appendonly.aof.3.incr.aof seq 3 type i     increments: later changes, in ascending order
 
 Files are written in this order. Lines that begin with `#` and unknown keywords are ignored.
+Redis 8 adds replication offsets to an increment: `startoffset`, and `endoffset` once the file is closed.
 
 Source: getAofManifestAsString, aofLoadManifestFromFile of Redis 7.2.
 """
@@ -47,13 +48,20 @@ class AofFile:
     name: str
     sequence: int
     kind: Kind
+    start_offset: int | None = None
+    end_offset: int | None = None
 
     def encode(self) -> bytes:
         """The line of the manifest that names this file."""
         name = self.name.encode("utf-8", "surrogateescape")
         if any(byte <= 0x20 or byte >= 0x7F or byte in b'\\"' for byte in name):
             name = quote_word(name)
-        return b"file %b seq %d type %b\n" % (name, self.sequence, self.kind.encode())
+        line = b"file %b seq %d type %b" % (name, self.sequence, self.kind.encode())
+        if self.start_offset is not None:
+            line += b" startoffset %d" % self.start_offset
+        if self.end_offset is not None:
+            line += b" endoffset %d" % self.end_offset
+        return line + b"\n"
 
 
 @dataclass(slots=True)
@@ -107,11 +115,11 @@ class Manifest:
         self.base = AofFile(f"{file_name}.{self.base_sequence}.base.{suffix}", self.base_sequence, BASE)
         return self.base
 
-    def new_increment(self, file_name: str) -> AofFile:
+    def new_increment(self, file_name: str, start_offset: int | None = None) -> AofFile:
         """Add a file for the commands from now on (an increment). Its name begins with `file_name`."""
         self.increment_sequence += 1
         name = f"{file_name}.{self.increment_sequence}.incr.aof"
-        made = AofFile(name, self.increment_sequence, INCREMENT)
+        made = AofFile(name, self.increment_sequence, INCREMENT, start_offset)
         self.increments.append(made)
         return made
 
@@ -167,6 +175,7 @@ def _parse_line(line: bytes) -> AofFile:
         raise ValueError(_INVALID)
     name = kind = b""
     sequence = 0
+    start_offset = end_offset = None
     for keyword, value in zip(words[::2], words[1::2], strict=True):
         match keyword.lower():
             case b"file":
@@ -177,12 +186,16 @@ def _parse_line(line: bytes) -> AofFile:
                 sequence = _leading_integer(value)
             case b"type":
                 kind = value[:1]
+            case b"startoffset":
+                start_offset = max(_leading_integer(value), 0)
+            case b"endoffset":
+                end_offset = max(_leading_integer(value), 0)
     if not name or not sequence or not kind:
         raise ValueError(_INVALID)
     if kind not in (b"b", b"h", b"i"):
         raise ValueError("Unknown AOF file type")
     known: Kind = BASE if kind == b"b" else HISTORY if kind == b"h" else INCREMENT
-    return AofFile(name.decode("utf-8", "surrogateescape"), sequence, known)
+    return AofFile(name.decode("utf-8", "surrogateescape"), sequence, known, start_offset, end_offset)
 
 
 def _leading_integer(text: bytes) -> int:

@@ -79,7 +79,7 @@ class AppendOnlyFile(AppendOnly):
         )
         self._write_timer: WriteTimer | None = None
         self._stream = AofStream(config, self._writer, lambda: state.now_ms)
-        self._files = AofFiles(self.directory, self._writer, server.disk, server.log)
+        self._files = AofFiles(self.directory, self._writer, server.disk, server.log, self._stored_offset)
         self._delayed = DelayedReplies(state, lambda: self._writer.is_committing)
         self._rewriter = Rewriter(
             server,
@@ -250,6 +250,7 @@ class AppendOnlyFile(AppendOnly):
         self.directory.upgrade()
         if await load_files(self._server, self.directory):
             self._files.loaded()
+            self._state.replication.offset = self._files.last_offset()
         if not self._server.stopped.is_set():
             self._files.open(
                 is_rdb=self._config.flag("aof-use-rdb-preamble"), write_base=self._rewriter.write_at_once
@@ -284,7 +285,15 @@ class AppendOnlyFile(AppendOnly):
                 log.warning(f"Fail to fsync the AOF file: {reason(error)}.")
             elif not self._writer.buffered_bytes:
                 self._delayed.release_all()
+        self._store_end_offset()
         return True
+
+    def _stored_offset(self) -> int | None:
+        return self._state.replication.offset if has(self._state.version, "8.0.0") else None
+
+    def _store_end_offset(self) -> None:
+        if self._mode is _Mode.ON:
+            self._files.set_end_offset(self._stored_offset())
 
     def release(self) -> None:
         """Close the AOF file, as the server is shutting down or has failed."""
@@ -356,6 +365,7 @@ class AppendOnlyFile(AppendOnly):
         error = self._writer.sync()
         if error is not None:
             self._log.warning(f"Fail to fsync the AOF file: {reason(error)}")
+        self._store_end_offset()
         was_waiting = self._mode is _Mode.WAITING
         self._leave()
         self._rewriter.is_scheduled = False

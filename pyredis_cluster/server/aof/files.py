@@ -8,6 +8,7 @@ Source: aofOpenIfNeededOnServerStart, openNewIncrAofForAppend, backgroundRewrite
 from __future__ import annotations
 
 import contextlib
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.server.aof.directory import AofDirectory, reason
@@ -25,7 +26,17 @@ if TYPE_CHECKING:
 class AofFiles:
     """The current files of one server's AOF, and their sizes. Errors are logged."""
 
-    def __init__(self, directory: AofDirectory, writer: AofWriter, disk: Disk, log: Log) -> None:
+    def __init__(
+        self,
+        directory: AofDirectory,
+        writer: AofWriter,
+        disk: Disk,
+        log: Log,
+        offset: Callable[[], int | None],
+    ) -> None:
+        """`offset` returns the replication offset for the manifest, or None if this version stores none."""
+        self._offset = offset
+        self._start_offset: int | None = None
         self._directory = directory
         self._writer = writer
         self._disk = disk
@@ -45,6 +56,21 @@ class AofFiles:
         base = self._directory.manifest.base
         self.base_size = self._directory.size(base.name) if base is not None else 0
 
+    def last_offset(self) -> int:
+        """The replication offset at the end of the AOF. After a crash, the size of the file estimates it."""
+        increments = self._directory.manifest.increments
+        if self._offset() is None or not increments or (last := increments[-1]).start_offset is None:
+            return 0
+        return last.end_offset or last.start_offset + self._directory.size(last.name)
+
+    def set_end_offset(self, offset: int | None) -> None:
+        """Store the offset at which the last incremental file was closed; None when it is opened again."""
+        manifest = self._directory.manifest.copy()
+        for last in manifest.increments[-1:]:
+            if last.start_offset is not None and last.end_offset != offset:
+                manifest.increments[-1] = replace(last, end_offset=offset)
+                self._directory.persist(manifest)
+
     def open(self, *, is_rdb: bool, write_base: Callable[[str], bool]) -> None:
         """Open the newest incremental file for writing. If there is no AOF yet, create its first files.
 
@@ -61,7 +87,9 @@ class AofFiles:
                 raise StartError
             log.notice(f"Creating AOF base file {base.name} on server start")
         is_new = not manifest.increments
-        increment = manifest.new_increment(directory.file_name) if is_new else manifest.increments[-1]
+        increment = (
+            manifest.new_increment(directory.file_name, self._offset()) if is_new else manifest.increments[-1]
+        )
         try:
             file = self._disk.append_to(directory.path(increment.name))
         except OSError as error:
@@ -70,6 +98,7 @@ class AofFiles:
         if not (directory.persist(manifest) if is_new else self._make_safe()):
             file.close()
             raise StartError
+        self.set_end_offset(None)
         size = directory.size(increment.name)
         self._other_size = directory.size_to_load() - size
         self._writer.open(file, size)
@@ -101,10 +130,11 @@ class AofFiles:
         """
         directory, log = self._directory, self._log
         manifest = directory.manifest.copy()
+        self._start_offset = self._offset()
         if is_temporary:
             name = directory.temporary_increment
         else:
-            name = manifest.new_increment(directory.file_name).name
+            name = manifest.new_increment(directory.file_name, self._start_offset).name
         try:
             file = self._disk.create(directory.path(name))
         except OSError as error:
@@ -140,7 +170,7 @@ class AofFiles:
         log.notice(f"Successfully renamed the temporary AOF base file {base.name} into {name}")
         added = [name]
         if is_temporary:
-            increment = manifest.new_increment(directory.file_name).name
+            increment = manifest.new_increment(directory.file_name, self._start_offset).name
             if not self._name_increment(increment):
                 directory.remove(name)
                 directory.remove(increment)
