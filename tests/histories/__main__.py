@@ -66,6 +66,8 @@ def _compare(seed: int, topology: str, version: str, args: argparse.Namespace) -
     differences = repeatable(record, replay, args.replays)
     compared, in_full = record.compared_steps()
     lines = [f"{topology} {version} seed {seed}: {compared} steps compared, {in_full} of them in full"]
+    if reason := record.early_end():
+        lines[0] += f"; then {reason}"
     if noise := [each for each in record.differences() if each not in differences]:
         lines += _describe(record, noise[:1], "noise")
     if differences:

@@ -12,7 +12,7 @@ from operator import methodcaller
 from typing import NamedTuple
 
 from tests.histories.deployment import Deployment
-from tests.histories.view import DECISIVE, Fact, View, view_of
+from tests.histories.view import CRASHED, DECISIVE, Fact, View, view_of
 from tests.support.servers import our_program, real_program
 
 _PATIENCE_S = 5.0
@@ -56,6 +56,14 @@ class Record:
         pairs = [views[:2] for views in self.views]
         return sum(not _have_diverged(pair) for pair in pairs), sum(not _disputed(pair) for pair in pairs)
 
+    def early_end(self) -> str:
+        """Why the last step could not be compared; empty if it could."""
+        real = self.views[-1][:2]
+        if any(CRASHED in view.values() for view in real):
+            return "a real server has crashed"
+        subjects = sorted({subject for _, subject in _disputed(real) if subject in DECISIVE})
+        return f"the real deployments differ in {', '.join(subjects)}" if subjects else ""
+
     def refutes(self, difference: Difference) -> bool:
         """Whether this replay shows that ours can have the real result, or a real deployment ours."""
         if difference.step >= len(self.views):
@@ -69,7 +77,8 @@ def _disputed(views: Sequence[View]) -> set[Fact]:
 
 
 def _have_diverged(views: Sequence[View]) -> bool:
-    return any(subject in DECISIVE for _, subject in _disputed(views))
+    """Whether a decisive fact differs, or a real server has crashed, which ours does not imitate."""
+    return CRASHED in views[0].values() or any(subject in DECISIVE for _, subject in _disputed(views))
 
 
 def _settle(deployments: Sequence[Deployment], quiet_s: float, known: set[Fact]) -> list[View]:

@@ -199,9 +199,11 @@ class Author:
         node = self._server("role:slave" if self._is_cluster else "role")
         other = self._server(self._pick(["role:master", "role"]), besides=node)
         if self._is_cluster:
+            # Unless it is reset, a forgotten Valkey node joins and is forgotten again every second.
+            leave = f"{node} CLUSTER RESET; " * self._is_valkey
             steps = [f"{node} CLUSTER REPLICATE $id{other}"] * 2 + [
                 f"{self._server()} CLUSTER RESET {self._pick(['SOFT', 'HARD'])}",
-                f"{other} CLUSTER FORGET $id{node}",
+                f"{leave}{other} CLUSTER FORGET $id{node}",
                 f"{other} CLUSTER MEET 127.0.0.1 $port{self._server('role:master', besides=other)}",
             ]
         else:

@@ -16,6 +16,7 @@ View: TypeAlias = dict[Fact, str]
 
 DECISIVE = ("process", "role", "digest", "nodes", "primary")
 """Once deployments differ in one of these subjects, later steps cannot be compared."""
+CRASHED = "crashed"
 
 _INFO_FIELDS = {
     "role": ("role", "master_port"),
@@ -58,7 +59,8 @@ def _text(reply: Node) -> str:
 
 def _state(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]]:
     if (code := deployment.servers[node].process.poll()) is not None:
-        yield "process", [f"ended with {code}"]
+        has_crashed = "BUG REPORT END" in deployment.servers[node].log()
+        yield "process", [CRASHED if has_crashed else f"ended with {code}"]
     elif node in deployment.stopped:
         yield "process", ["stopped"]
     else:
