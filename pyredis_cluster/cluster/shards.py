@@ -76,11 +76,10 @@ def describe_marks(state: ClusterState) -> bytes:
 
 
 def load_marks(state: ClusterState, text: bytes) -> None:
-    """Replace the importing and migrating slot states by `text`, the primary's `cluster-slot-states` field.
+    """Add the importing and migrating slot states in `text`, the primary's `cluster-slot-states` field.
 
-    Entries that name unknown nodes are skipped.
+    Entries that name unknown nodes are skipped. As in Valkey, states that the primary no longer has stay.
     """
-    state.close_all_slots()
     for slot, sign, node_id in _MARK.findall(text):
         if int(slot) < SLOT_COUNT:
             table = state.importing_from if sign == b"<" else state.migrating_to

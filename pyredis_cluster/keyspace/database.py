@@ -504,10 +504,10 @@ class Database:
         if self.keyspace.chores is not None and len(self.values) >= MANY_KEYS:
             self.keyspace.chores.table_created()
 
-    def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
+    def keys_in_slot(self, slot: int, count: int, *, newest_first: bool = False) -> list[bytes]:
         """At most `count` keys of a slot; only in cluster mode. O(count)."""
         keys = self.slot_keys[slot] if self.slot_keys is not None else None
-        return list(islice(keys, min(count, len(keys)))) if keys else []
+        return list(islice(reversed(keys) if newest_first else keys, min(count, len(keys)))) if keys else []
 
     def occupied_slots(self) -> list[int]:
         """The slots in which this database has keys, in ascending order; only in cluster mode.

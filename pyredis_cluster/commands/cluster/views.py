@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import heapq
 from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.commands.cluster.container import as_text, cluster, cluster_node
@@ -70,14 +71,31 @@ def countkeysinslot(call: Call, argv: list[bytes]) -> Reply:
 def getkeysinslot(call: Call, argv: list[bytes]) -> Reply:
     """CLUSTER GETKEYSINSLOT slot count
 
-    An array of at most `count` keys that this node has in the slot. Raises an error for an invalid slot or
-    count.
+    An array of at most `count` keys that this node has in the slot, the newest first. Raises an error for an
+    invalid slot or count.
     """
+    return call.db.keys_in_slot(*_slot_and_count(call, argv), newest_first=True)
+
+
+@cluster.before("7.0.0", "CLUSTER GETKEYSINSLOT")
+def _sorted_keys_in_slot(call: Call, argv: list[bytes]) -> Reply:
+    """The first keys in lexicographic order. O(keys in the slot)."""
+    slot, count = _slot_and_count(call, argv)
+    return heapq.nsmallest(count, call.db.keys_in_slot(slot, len(call.db.values)))
+
+
+@cluster.since("7.4.0,valkey-8.0.0", "CLUSTER GETKEYSINSLOT")
+def _unordered_keys_in_slot(call: Call, argv: list[bytes]) -> Reply:
+    """The keys in no particular order."""
+    return call.db.keys_in_slot(*_slot_and_count(call, argv))
+
+
+def _slot_and_count(call: Call, argv: list[bytes]) -> tuple[int, int]:
     cluster_node(call)
     slot, count = integer(argv[2]), integer(argv[3])
     if not 0 <= slot < SLOT_COUNT or count < 0:
         raise CommandError("ERR Invalid slot or number of keys")
-    return call.db.keys_in_slot(slot, count)
+    return slot, count
 
 
 @cluster.command(

@@ -23,6 +23,7 @@ from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.cluster.advertised_addresses import advertised_addresses
+from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
     from pyredis_cluster.cluster.core import ClusterCore
@@ -54,8 +55,9 @@ def delete_keys(state: ServerState, slots: tuple[int, ...], *, propagates: bool 
 
     Without `propagates`, replicas, the AOF, WATCH and client-side caches do not learn of it either.
     """
+    newest_first = not has(state.version, "7.4.0,valkey-8.0.0")
     for slot, database in product(slots, state.keyspace.databases):
-        for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot)):
+        for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot), newest_first=newest_first):
             database.discard_replaced(key)
             if propagates:
                 database.changed(key, 0, b"del")
