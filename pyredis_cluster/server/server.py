@@ -406,7 +406,9 @@ class Server:
 
     def _loop_stalled(self, duration_ms: int) -> None:
         # If this server is alone in its process, the others have run meanwhile, and it reacts as Redis does.
-        if not (self.owns_process or self.is_frozen):
+        if self.owns_process:
+            self.freezer.turns.gather()
+        elif not self.is_frozen:
             self.clock_moved(duration_ms)
             self.replication_roles.stalled(self.state.now_ms, duration_ms)
             if self.sentinel is not None:

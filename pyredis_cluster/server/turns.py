@@ -15,29 +15,41 @@ class Turns:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._queue: dict[Callable[[], None], None] = {}
+        self._newcomers: dict[Callable[[], None], None] = {}
         self._is_scheduled = False
-        self._is_paused = False
+        self._pauses = 0
         self.is_behind = False
         """Whether all new input must join the queue: from `pause` until the queue has been worked off."""
 
     def add(self, callback: Callable[[], None]) -> None:
         """Queue a callback. One that is already queued keeps its place."""
-        self._queue[callback] = None
+        if callback not in self._newcomers:
+            self._queue[callback] = None
         self._schedule()
 
+    def add_newcomer(self, callback: Callable[[], None]) -> None:
+        """Queue the callback of a new connection when this turn ends, behind the input that is left."""
+        self._newcomers[callback] = None
+
     def pause(self) -> None:
-        """Run no callback until `resume`."""
-        self._is_paused = self.is_behind = True
+        """Run no callback until `resume` has been called as often."""
+        self._pauses += 1
+        self.is_behind = True
 
     def resume(self) -> None:
         """Run the queued callbacks in the next turn."""
-        self._is_paused = False
+        self._pauses = max(self._pauses - 1, 0)
         self._schedule()
 
+    def gather(self) -> None:
+        """Queue the input that has piled up in the kernel. The loop reports data and its end in two turns."""
+        self.pause()
+        self._loop.call_soon(self._loop.call_soon, self.resume)
+
     def _schedule(self) -> None:
-        if self._is_paused or self._is_scheduled:
+        if self._pauses or self._is_scheduled:
             return
-        if self._queue:
+        if self._queue or self._newcomers:
             self._is_scheduled = True
             self._loop.call_soon(self._run)
         else:
@@ -46,10 +58,12 @@ class Turns:
     def _run(self) -> None:
         try:
             for callback in list(self._queue):
-                if self._is_paused:
+                if self._pauses:
                     break
                 del self._queue[callback]
                 callback()
         finally:
+            self._queue |= self._newcomers
+            self._newcomers.clear()
             self._is_scheduled = False
             self._schedule()

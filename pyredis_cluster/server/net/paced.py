@@ -25,9 +25,10 @@ class PacedProtocol(asyncio.Protocol, ABC):
         self._unread = b""
         self._is_at_eof = self._is_lost = False
         """Whether these events wait behind `_unread`."""
+        self._has_ended = False
         self._error: Exception | None = None
         if turns.is_behind:  # The data that has waited with a new connection comes before later input.
-            turns.add(self._take_turn)
+            turns.add_newcomer(self._take_turn)
 
     @property
     @abstractmethod
@@ -60,11 +61,21 @@ class PacedProtocol(asyncio.Protocol, ABC):
             self._is_at_eof = True
             self.update_reading()
             return True
-        self.handle_eof()
+        self._end()
         return False
 
+    def _end(self) -> None:
+        """Close, and report that at once. The transport would do so only after other input."""
+        if self._transport is not None and not self._has_ended:
+            self._has_ended = True
+            self.handle_eof()
+            self._transport.close()
+            self.handle_lost(None)
+
     def connection_lost(self, exc: Exception | None) -> None:
-        self._is_at_eof = False
+        if self._has_ended:
+            return
+        self._has_ended = True
         if self._turns.is_behind or self._unread:
             self._is_lost, self._error = True, exc
             self.update_reading()
@@ -94,6 +105,5 @@ class PacedProtocol(asyncio.Protocol, ABC):
             self.handle_lost(self._error)
         elif self._is_at_eof and self.wants_input:
             self._is_at_eof = False
-            self.handle_eof()
-            self._transport.close()
+            self._end()
         self.update_reading()

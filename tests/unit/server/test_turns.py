@@ -70,6 +70,28 @@ async def test_the_pipeline_of_a_client_that_has_left_ends_when_a_reply_fails():
         assert 780 < int((await other.call("GET", "n")).split()[1]) < 3000
 
 
+@pytest.mark.both_loops
+@pytest.mark.parametrize("is_stalled", [False, True])
+async def test_a_client_that_left_in_a_pause_is_gone_before_a_new_one_is_read(is_stalled):
+    async with serving() as server:
+        address = ("127.0.0.1", server.port)
+        with socket.create_connection(address) as old, socket.socket() as new:
+            await until(lambda: len(server.clients.connections) == 1)
+            new.connect(address)
+            new.sendall(b"CLIENT KILL TYPE normal\r\n")
+            old.sendall(b"PING\r\n")
+            old.shutdown(socket.SHUT_WR)
+            if is_stalled:
+                server.owns_process = True
+                server._loop_stalled(1000)
+            else:
+                server.freeze(60_000)
+                for _ in range(5):
+                    await asyncio.sleep(0)
+                server.thaw()
+            assert await asyncio.to_thread(new.recv, 100) == b":0\r\n"
+
+
 def test_requests_run_in_the_order_in_which_their_clients_began_to_wait():
     async def scenario(world):
         server = await world.serve()
