@@ -53,8 +53,8 @@ class Record:
 
     def compared_steps(self) -> tuple[int, int]:
         """After how many steps the real deployments agreed on the decisive facts, and on all facts."""
-        pairs = [views[:2] for views in self.views]
-        return sum(not _have_diverged(pair) for pair in pairs), sum(not _disputed(pair) for pair in pairs)
+        pairs = [views[:2] for views in self.views if not _have_diverged(views[:2])]
+        return len(pairs), sum(not _disputed(pair) for pair in pairs)
 
     def early_end(self) -> str:
         """Why the last step could not be compared; empty if it could."""
