@@ -63,7 +63,7 @@ _MAINTENANCE = (
     "CONFIG SET replica-serve-stale-data no",
     "CLIENT KILL TYPE master",
     "CLIENT KILL TYPE replica",
-    "CLIENT PAUSE 200 ALL, PING",
+    "CLIENT UNPAUSE, CLIENT PAUSE 200 ALL, PING",  # It would last as long as an earlier pause of writes.
 )
 
 
