@@ -192,6 +192,8 @@ class ServerState:
         self.maxmemory = 0
         self.tracking: Tracking | None = None
         """For client-side caching; None while no client uses it."""
+        self.holds_broadcast = False
+        """Whether invalidations in BCAST mode are collected until the end of this turn of the event loop."""
         self.slept_ns = 0
         """The total time of all DEBUG SLEEP commands.
 
@@ -486,7 +488,7 @@ class ServerState:
                         self.host.handler_failed(session, error)
                     session.connection.resume()
                 self.deliver_effects()
-            if self.tracking is not None:
+            if self.tracking is not None and not self.holds_broadcast:
                 self.tracking.broadcast()
             sessions, self.outboxes = self.outboxes, {}
             for session in sessions:

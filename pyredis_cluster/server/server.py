@@ -147,6 +147,7 @@ class Server:
         watch_config(self)
         self.freezer.on_freeze.append(self._freeze)
         self.freezer.on_thaw.append(self._thaw)
+        self.freezer.turns.on_turn = self._hold_broadcast
         self.loop_load = LoopLoad(self)
         self.cron.every(SAMPLE_INTERVAL_MS, self.loop_load.update)
         self.cron.every(SAMPLE_INTERVAL_MS, self.state.metrics.sample)
@@ -403,6 +404,11 @@ class Server:
             self.slot_migrations.clock_moved(now_ms, skipped_ms)
         if self.sentinel is not None:
             self.sentinel.core.clock_moved(skipped_ms)
+
+    def _hold_broadcast(self, on: bool) -> None:
+        self.state.holds_broadcast = on
+        if not on and self.state.tracking is not None:
+            self.work(self.state.tracking.broadcast)
 
     def _loop_stalled(self, duration_ms: int) -> None:
         # If this server is alone in its process, the others have run meanwhile, and it reacts as Redis does.

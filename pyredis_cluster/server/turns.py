@@ -18,6 +18,8 @@ class Turns:
         self._newcomers: dict[Callable[[], None], None] = {}
         self._is_scheduled = False
         self._pauses = 0
+        self.on_turn: Callable[[bool], None] = lambda is_running: None
+        """Called with True before the callbacks of a turn, and with False after them."""
         self.is_behind = False
         """Whether all new input must join the queue: from `pause` until the queue has been worked off."""
 
@@ -56,6 +58,7 @@ class Turns:
             self.is_behind = False
 
     def _run(self) -> None:
+        self.on_turn(True)
         try:
             for callback in list(self._queue):
                 if self._pauses:
@@ -67,3 +70,4 @@ class Turns:
             self._newcomers.clear()
             self._is_scheduled = False
             self._schedule()
+            self.on_turn(False)

@@ -247,6 +247,7 @@ class BusLink(PacedProtocol):
         self.peer: tuple[str, int] = ("", 0)
         self.local_ip = ""
         self._is_aborted = False
+        self._unsent: list[bytes] = []
         self._is_writable = True
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -284,8 +285,17 @@ class BusLink(PacedProtocol):
         bus.work_done()
 
     def write(self, data: bytes) -> None:
-        """Send data, unless the link is closed."""
-        send(self._transport, data)
+        """Send data, unless the link is closed. After a pause, the requests that have waited come first."""
+        if self._turns.is_behind or self._unsent:
+            self._unsent.append(data)
+            self._turns.add(self._flush)
+        else:
+            send(self._transport, data)
+
+    def _flush(self) -> None:
+        unsent, self._unsent = self._unsent, []
+        for data in unsent:
+            send(self._transport, data)
 
     def unsent_bytes(self) -> int:
         """The number of bytes that wait to be sent, because the socket has not accepted them yet."""
@@ -311,6 +321,7 @@ class BusLink(PacedProtocol):
     def abort(self) -> None:
         """Close the link immediately."""
         self._is_aborted = True
+        self._flush()
         if self._transport is not None:
             self._transport.abort()
 

@@ -219,3 +219,31 @@ def test_a_waiting_client_is_idle_only_from_its_reply_on(requests):
         assert client.is_closed
 
     virtual.run(scenario)
+
+
+def test_the_writes_that_have_waited_cause_one_broadcast():
+    async def scenario(world):
+        server = await world.serve()
+        first, second, cache = [await world.peer(server) for _ in range(3)]
+        await cache.call("HELLO", 3)
+        await cache.call("CLIENT", "TRACKING", "ON", "BCAST")
+        server.freeze(1000)
+        first.send("INCR", "n")
+        second.send("INCR", "n")
+        await asyncio.sleep(2)
+        assert cache.data.count(b"invalidate") == 1
+
+    virtual.run(scenario)
+
+
+async def test_a_waiting_migration_reaches_its_target_before_the_pongs():
+    async with Cluster(primaries=3, replicas_per_primary=0, node_timeout_ms=500) as cluster:
+        source, target = cluster.node_for("a"), cluster.node_for("b")
+        source.run("SET", "a", "v")
+        await cluster.clock.advance(1)
+        source.pause()
+        await cluster.clock.advance(4)
+        async with peer(source.port) as client:
+            client.send(encode(["MIGRATE", target.host, target.port, "a", 0, 5000]))
+            source.resume()
+            assert b"replied with error: CLUSTERDOWN" in await client.read()
