@@ -1,4 +1,4 @@
-"""Time and threads that stay real while a test uses freezegun, time-machine or gevent."""
+"""Time and threads that stay real while a test uses freezegun, time-machine, gevent or mocks."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Callable
 from importlib.machinery import BuiltinImporter, ModuleSpec
+from types import SimpleNamespace
 from typing import Any, Final, Protocol
 
 _time: Final[Any] = importlib.util.module_from_spec(ModuleSpec("time", BuiltinImporter))  # type: ignore[arg-type]
@@ -22,6 +23,9 @@ perf_counter_ns: Final[Callable[[], int]] = _time.perf_counter_ns
 _hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
 _real = _hatch.time if _hatch and _hatch.is_travelling() else _time
 _BEGIN_NS: Final[int] = _real.time_ns() - perf_counter_ns()
+
+_Thread: Final[Any] = type(threading.main_thread()).__mro__[-2]
+"""The class `threading.Thread`, even if a test has patched that name."""
 
 
 def unix_ns() -> int:
@@ -55,14 +59,16 @@ def call_later(loop: asyncio.AbstractEventLoop, delay_s: float, callback: Callab
         return loop.call_later(delay_s, callback)
 
     # freezegun and time-machine 2 can stop the timers of the test's own loop, even those already set.
-    def ring() -> None:
-        with contextlib.suppress(RuntimeError):  # the loop is closed
-            loop.call_soon_threadsafe(callback)
+    cancelled = unpatched("_thread", "allocate_lock")()
+    cancelled.acquire()
 
-    timer = threading.Timer(min(delay_s, threading.TIMEOUT_MAX), ring)
-    timer.daemon = True
-    timer.start()
-    return timer
+    def ring() -> None:
+        if not cancelled.acquire(timeout=min(max(delay_s, 0), threading.TIMEOUT_MAX)):
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(callback)
+
+    start_thread(ring, "pyredis-cluster timer")
+    return SimpleNamespace(cancel=lambda: cancelled.locked() and cancelled.release())
 
 
 async def sleep(delay_s: float) -> None:
@@ -81,28 +87,39 @@ def unpatched(module: str, name: str) -> Any:
     return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
 
 
-def start_thread(run: Callable[[], None], name: str) -> Callable[[], object]:
+def has_real_threads() -> bool:
+    """Whether `threading.Thread` is unpatched, which the thread pools of the standard library rely on."""
+    return threading.Thread is _Thread and _has_real_methods()
+
+
+def _has_real_methods() -> bool:
+    methods = (_Thread.__init__, _Thread.start, _Thread.run, _Thread.join)
+    return all(getattr(each, "__module__", "") == "threading" for each in methods)
+
+
+def start_thread(run: Callable[[], object], name: str) -> Callable[[], object]:
     """Call `run` in a daemon thread of the operating system. Returns a function that waits for its end.
 
     Under gevent, a `threading.Thread` is a greenlet, whose event loop the caller would see as its own.
     """
     monkey = sys.modules.get("gevent.monkey")
-    if monkey is None or not monkey.is_module_patched("threading"):
-        thread = threading.Thread(target=run, name=name, daemon=True)
+    get_hub = sys.modules["gevent"].get_hub if monkey and monkey.is_module_patched("threading") else None
+    if get_hub is not None:
+        get_hub()  # The first hub imports modules. Two threads that do so at once deadlock.
+    elif _has_real_methods():
+        thread: threading.Thread = _Thread(target=run, name=name, daemon=True)
         thread.start()
         return thread.join
-    get_hub = sys.modules["gevent"].get_hub
-    get_hub()  # The first hub imports modules. Two threads that do so at once deadlock.
-    start, new_lock = monkey.get_original("_thread", ("start_new_thread", "allocate_lock"))
-    running = new_lock()
+    running = unpatched("_thread", "allocate_lock")()
     running.acquire()
 
-    def run_with_hub() -> None:
+    def run_and_release() -> None:
         try:
             run()
-            get_hub().destroy(destroy_loop=True)
+            if get_hub is not None:
+                get_hub().destroy(destroy_loop=True)
         finally:
             running.release()
 
-    start(run_with_hub, ())
+    unpatched("_thread", "start_new_thread")(run_and_release, ())
     return running.acquire  # type: ignore[no-any-return]

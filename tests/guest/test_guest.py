@@ -63,6 +63,25 @@ def test_frozen_time() -> None:
     run_pytest("", HERE / "in_frozen_time.py")
 
 
+@pytest.mark.parametrize("target", ["threading.Thread", "threading.Thread.start"])
+def test_patched_threads(target: str, tmp_path: Path) -> None:
+    program = f"""
+import asyncio, freezegun, unittest.mock
+patched = unittest.mock.patch({target!r}).start()
+from pyredis_cluster import Server
+with Server(config=dict(dir={str(tmp_path)!r}, appendonly=True)) as server:
+    client = server.client()
+    client.set("k", 1)
+    assert client.execute_command("WAITAOF", 1, 0, 4000) == [1, 0]
+async def main():
+    async with Server() as server:
+        assert await server.client().blpop("list", 0.01) is None
+asyncio.run(main())
+assert not patched.called
+"""
+    python("-c", program)
+
+
 def test_gevent_with_django() -> None:
     run_pytest(GEVENT, HERE / "under_gevent.py", *DJANGO)
 

@@ -7,7 +7,6 @@ import contextlib
 import functools
 import selectors
 import socket
-import threading
 from asyncio.trsock import TransportSocket
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, Protocol
@@ -18,6 +17,7 @@ from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.local_links import LocalAccepting, LocalLinks
 from pyredis_cluster.server.net.proactor import adapted
 from pyredis_cluster.server.net.sockets import tcp_socket
+from pyredis_cluster.server.real_time import start_thread
 
 CLIENT: Final = "client"
 BUS: Final = "bus"
@@ -152,7 +152,7 @@ class Network:
                 self.loop.call_soon_threadsafe(done, host, address)
 
         # Use a daemon thread, because a thread of the event loop's executor would delay the program's exit.
-        threading.Thread(target=look_up, daemon=True).start()
+        start_thread(look_up, "pyredis-cluster resolver")
 
     @property
     def api(self) -> str:

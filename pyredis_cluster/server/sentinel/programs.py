@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import subprocess
-import threading
 from collections.abc import Sequence
 
+from pyredis_cluster.server.real_time import start_thread
 from pyredis_cluster.system import Process, Programs
 
 
@@ -35,4 +35,4 @@ class SystemProcess(Process):
 
     def abandon(self) -> None:
         """Let the process continue. A thread waits for its end, so that it does not remain as a zombie."""
-        threading.Thread(target=self._process.wait, daemon=True).start()
+        start_thread(self._process.wait, "pyredis-cluster script")
