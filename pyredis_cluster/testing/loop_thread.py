@@ -6,13 +6,15 @@ import asyncio
 import contextlib
 import os
 import socket
+import sys
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
+from functools import partial
 from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.real_time import start_thread
+from pyredis_cluster.server.real_time import start_thread, unpatched
 from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_wanted, new_loop
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
@@ -21,6 +23,8 @@ from pyredis_cluster.testing.simulation.loop import VirtualLoop
 
 _T = TypeVar("_T")
 
+_TURNS_TO_ANSWER: Final = 3
+"""The event loop iterations in which a server reads a request and writes to all clients that it affects."""
 _SOCKET_ADVICE: Final = " With pytest-socket, add --allow-hosts=127.0.0.1, or mark the test `enable_socket`."
 
 
@@ -205,6 +209,21 @@ class LoopThread:
         self.call_count += 1
         loop = self.open_loop
         return loop.visit(function) if loop is not None else None
+
+    def settle(self) -> None:
+        """Give the servers up to a second to answer the requests that have reached their sockets."""
+        loop = self._loop
+        if loop is None or self._is_inherited or current_loop() is loop or sys.is_finalizing():
+            return
+        # Unlike a future, a plain lock does not depend on the test's clock or on the hub of gevent.
+        busy = unpatched("_thread", "allocate_lock")()
+        busy.acquire()
+        step = busy.release
+        for _ in range(_TURNS_TO_ANSWER):
+            step = partial(loop.call_soon, step)
+        with contextlib.suppress(RuntimeError):  # The loop has just ended.
+            loop.call_soon_threadsafe(step)
+            busy.acquire(timeout=1)
 
     def _begin(self, work: Coroutine[Any, Any, _T]) -> Future[_T]:
         self.call_count += 1

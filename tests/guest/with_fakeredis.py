@@ -2,6 +2,8 @@
 
 import asyncio
 import gc
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import fakeredis
@@ -44,9 +46,81 @@ def test_an_address_names_a_server(url, options, single):
     assert asyncio.run(FakeAsyncRedis.from_url(url).ping())
 
 
-@pytest.mark.parametrize(("version", "name"), [(6, "6.2"), ((7, 0), "7.0"), ("7.2.1", "7.2"), (None, "7.4")])
+@pytest.mark.parametrize(("version", "name"), [(6, "6.2"), ((7, 0), "7.0"), ("7.2.1", "7.2"), (7, "7.4")])
 def test_versions(version, name):
     assert FakeRedis(version=version).info()["redis_version"].startswith(name)
+
+
+def test_new_commands_and_keyspace_events_by_default():
+    client = FakeRedis("defaults")
+    listener = client.pubsub()
+    listener.subscribe("__keyevent@0__:hset")
+    assert client.execute_command("HSETEX", "h", "EX", 10, "FIELDS", 1, "f", "v")
+    assert [listener.get_message()["data"] for _ in range(2)] == [1, b"h"]
+    assert FakeRedis("defaults", version=7).exists("h")
+
+
+@pytest.mark.parametrize("start", [0, 1000.1, 4e9])
+def test_keys_expire_by_a_patched_time(start):
+    client = FakeRedis()
+    with mock.patch("time.time", return_value=start) as now:
+        client.set("k", 1, ex=100)
+        now.return_value += 60
+        assert client.pttl("k") == 40_000
+        now.return_value += 41
+        assert client.get("k") is None
+    assert 1e9 < client.time()[0] < 4e9
+
+
+def test_subscribers_need_not_wait():
+    def check():
+        for _ in range(50):
+            with client.pubsub() as listener:
+                listener.subscribe("news")
+                assert listener.get_message()["type"] == "subscribe"
+                assert client.publish("news", "a") == 1
+                assert listener.get_message()["data"] == b"a"
+                assert listener.get_message() is None
+
+    client = FakeRedis()
+    check()
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(check).result()
+
+
+def test_asyncio_subscribers_need_not_wait():
+    async def check(client):
+        for _ in range(50):
+            async with client.pubsub() as listener:
+                await listener.subscribe("news")
+                assert (await listener.get_message())["type"] == "subscribe"
+                assert await client.publish("news", "a") == 1
+                assert (await listener.get_message())["data"] == b"a"
+                assert await listener.get_message() is None
+
+    asyncio.run(check(FakeAsyncRedis()))
+
+
+def test_arguments():
+    client = FakeRedis(connection_pool_class=redis.BlockingConnectionPool, max_connections=3, db=1, unknown=1)
+    pool = client.connection_pool
+    assert (type(pool), pool.max_connections) == (redis.BlockingConnectionPool, 3)
+    client.set("k", 1)
+    assert FakeRedis(**pool.connection_kwargs, client_class=redis.Redis).get("k") == b"1"
+    assert FakeRedis(lua_modules={"cjson"}).eval("return cjson.encode({})", 0) == b"{}"
+    assert asyncio.run(FakeAsyncRedis(connection_pool_class=redis.asyncio.BlockingConnectionPool).ping())
+
+
+def test_a_tcp_server():
+    with fakeredis.TcpFakeServer(("127.0.0.1", 0), server_version=6) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        connection = redis.Connection(*server.server_address)
+        connection.send_command("INCR", "k")
+        assert connection.read_response() == 1
+        assert FakeRedis(server=server.fake_server).get("k") == b"1"
+        server.shutdown()
+        with pytest.raises(redis.ConnectionError):
+            connection.read_response()
 
 
 def test_config_and_modules():
@@ -99,7 +173,7 @@ def test_unused_servers_are_stopped():
 @pytest.mark.parametrize(
     "code",
     [
-        "from fakeredis import TcpFakeServer",
+        "from fakeredis.aioredis import FakeReader",
         "import fakeredis._server",
         "FakeServer().dbs",
         "FakeServer(version=5)",

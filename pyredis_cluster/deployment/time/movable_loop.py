@@ -96,6 +96,8 @@ class MovableLoop:
         self._wakeup: real_time.Cancellable | None = None
         self._wakeup_s = math.inf
         self._is_moving = False
+        self.patched_ns: int | None = None
+        """If set, `data_unix_ns` follows this Unix time instead of `time.time_ns`."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._loop, name)
@@ -118,7 +120,7 @@ class MovableLoop:
         if self._standing_s is not None:
             return self._data_begin_ns + int(self._standing_s * 1e9)
         try:
-            return time.time_ns() + self._offset_ns
+            return (self.patched_ns or time.time_ns()) + self._offset_ns
         except IndexError:  # The test's thread is just ending a freeze of freezegun.
             return real_time.unix_ns() + self._offset_ns
 
@@ -220,7 +222,7 @@ class MovableLoop:
         """Restart the clock after `stand_still`. Raises RuntimeError while the clock is being advanced."""
         self._check_unmoved()
         if self._standing_s is not None:
-            self._offset_ns = self.data_unix_ns() - time.time_ns()
+            self._offset_ns = self.data_unix_ns() - (self.patched_ns or time.time_ns())
             self._offset_s = self._standing_s - real_time.monotonic()
             self._standing_s = None
             self._wake_when_due()

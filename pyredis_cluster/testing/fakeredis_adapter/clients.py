@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import inspect
+from functools import lru_cache
 from typing import Any, ClassVar
 
 import redis
@@ -24,11 +26,16 @@ class _Client(Mixin):  # type: ignore[misc]
 
     _fake_connection: ClassVar[Any]
     _pool_class: ClassVar[Any]
+    _real_class: ClassVar[Any]
 
     def __init__(self, *args: Any, single_connection_client: bool = False, **options: Any) -> None:
         own = _take_own(options)
+        known = _parameters(self._real_class) | _parameters(own.get("client_class", self._real_class))
+        options = {name: value for name, value in options.items() if name in known}  # as fakeredis does
         super().__init__(*args, **options)
         if options.get("connection_pool") is None:
+            if pool_class := own.get("connection_pool_class"):
+                self.connection_pool: Any = _copy_as(pool_class, self.connection_pool, options)
             has_address = bool(args or options.get("host") or options.get("unix_socket_path"))
             self._redirect(self.connection_pool, own, is_shared=has_address)
         if single_connection_client:  # This connects at once, so the pool had to be redirected first.
@@ -39,7 +46,7 @@ class _Client(Mixin):  # type: ignore[misc]
     def from_url(cls, url: str, *, single_connection_client: bool = False, **options: Any) -> Any:
         # Suites patch the inherited method with this one, so a call of it would never end.
         own = _take_own(options)
-        pool = options.pop("connection_pool_class", cls._pool_class).from_url(url, **options)
+        pool = own.get("connection_pool_class", cls._pool_class).from_url(url, **options)
         cls._redirect(pool, own, is_shared=True)
         client = cls(connection_pool=pool, single_connection_client=single_connection_client)
         client.auto_close_connection_pool = True
@@ -54,7 +61,21 @@ class _Client(Mixin):  # type: ignore[misc]
 
 
 def _take_own(options: dict[str, Any]) -> dict[str, Any]:
-    return {name: options.pop(name) for name in (*OWN_OPTIONS, "connection_class") if name in options}
+    names = (*OWN_OPTIONS, "connection_class", "connection_pool_class")
+    return {name: options.pop(name) for name in names if name in options}
+
+
+@lru_cache(maxsize=16)
+def _parameters(client_class: Any) -> frozenset[str]:
+    return frozenset(inspect.signature(client_class.__init__).parameters)
+
+
+def _copy_as(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
+    """A pool of another class with the same settings, except for the handlers that are bound to `pool`."""
+    settings = {name: value for name, value in pool.connection_kwargs.items() if "_handler" not in name}
+    if options.get("max_connections"):
+        settings["max_connections"] = options["max_connections"]
+    return pool_class(**settings)
 
 
 def _classes_for(library: Any, product: str, blocking: type, asynchronous: type) -> dict[str, type]:
@@ -69,9 +90,12 @@ def _classes_for(library: Any, product: str, blocking: type, asynchronous: type)
         (library.asyncio, (AsyncConnection, asynchronous), ("FakeAsync",)),
     ):
         connection = define(f"{prefixes[0]}{product}Connection", *bases, library=library)
+        real = getattr(module, product)
+        _parameters(real)  # before a test can patch its `__init__`
         attributes = {"_fake_connection": connection, "_pool_class": module.ConnectionPool}
+        mixin = define(f"{prefixes[0]}{product}Mixin", _Client, _real_class=real, **attributes)
         for prefix in prefixes:
-            define(prefix + product, _Client, getattr(module, product), **attributes)
+            define(prefix + product, mixin, real)
     return classes
 
 

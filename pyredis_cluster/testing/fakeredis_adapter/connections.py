@@ -9,14 +9,21 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, server_at, unsupported
+from pyredis_cluster.testing.loop_thread import SHARED
 
 if TYPE_CHECKING:
     Mixin = Any  # The real base is a class of either client library.
 else:
     Mixin = object
 
-OWN_OPTIONS: Final = ("server", "version", "server_type", "connected", "lua_modules")
+OWN_OPTIONS: Final = ("server", "version", "server_type", "connected", "lua_modules", "client_class")
 """The arguments that fakeredis adds to those of the client library."""
+
+_LUA_MODULES: Final = frozenset({"bit", "cjson", "cmsgpack", "math", "string", "struct", "table"})
+"""The libraries that every script has in Redis."""
+_SUBSCRIBING: Final = ("SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE")
+_TURNS_TO_READ: Final = 3
+"""The event loop iterations in which data gets from a socket into its stream."""
 
 _KEPT: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
 """Users of fakeredis need not close clients. A socket that is collected with its connection would warn."""
@@ -25,8 +32,8 @@ _KEPT: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
 def take_server(options: dict[str, Any], server_type: str, *, is_shared: bool = True) -> FakeServer:
     """Remove `OWN_OPTIONS` from the options of a connection, and return its server. Raises ValueError."""
     own = {name: options.pop(name) for name in OWN_OPTIONS if name in options}
-    if own.get("lua_modules"):
-        raise ValueError(unsupported("lua_modules: Redis cannot load them"))
+    if missing := set(own.get("lua_modules") or ()) - _LUA_MODULES:
+        raise ValueError(unsupported(f"lua_modules={missing}: Redis cannot load them"))
     server: FakeServer | None = own.get("server")
     if server is None:
         address = options if is_shared else None
@@ -57,6 +64,8 @@ class _Backoff:
 class _Connection(Mixin):  # type: ignore[misc]
     library: ClassVar[Any]
     """The package `redis` or `valkey`."""
+    _is_subscriber = False
+    """A subscriber does not wait for replies. So it lets the server catch up, which fakeredis never needs."""
 
     def __init__(self, **options: Any) -> None:
         self._server = take_server(options, self.library.__name__)
@@ -64,6 +73,15 @@ class _Connection(Mixin):  # type: ignore[misc]
         plain = {name: value for name, value in options.items() if not name.startswith(("ssl_", "path"))}
         super().__init__(**plain | self._server._address)
         self.retry._backoff = _Backoff(self.retry._backoff, self._require_connected)
+
+    def send_command(self, *args: Any, **options: Any) -> Any:
+        if args[0] in _SUBSCRIBING:
+            self._is_subscriber = True
+        return super().send_command(*args, **options)
+
+    def _settle(self) -> None:
+        if self._is_subscriber:
+            SHARED.settle()
 
 
 class BlockingConnection(_Connection):
@@ -76,11 +94,21 @@ class BlockingConnection(_Connection):
 
     def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
+        self._server._follow_time()
         super().send_packed_command(*args, **options)
+        self._settle()
+
+    def disconnect(self, *args: Any, **options: Any) -> None:
+        super().disconnect(*args, **options)
+        self._settle()
+        self._is_subscriber = False
 
     def can_read(self, timeout: float = 0) -> Any:
         self._require_readable()
-        return super().can_read(timeout)
+        if (is_readable := super().can_read(timeout)) or not self._is_subscriber:
+            return is_readable
+        self._settle()
+        return super().can_read(0)
 
     def read_response(self, *args: Any, **options: Any) -> Any:
         self._require_readable()
@@ -112,16 +140,24 @@ class AsyncConnection(_Connection):
     async def disconnect(self, *args: Any, **options: Any) -> None:
         self._leave_other_loop()
         await super().disconnect(*args, **options)
+        self._settle()
+        self._is_subscriber = False
 
     async def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
         self._leave_other_loop()
+        self._server._follow_time()
         await super().send_packed_command(*args, **options)
+        self._settle()
 
     async def read_response(self, *args: Any, **options: Any) -> Any:
         if not self._server.connected:
             await self.disconnect()
             self._require_connected()
+        if self._is_subscriber:
+            self._settle()
+            for _ in range(_TURNS_TO_READ):
+                await asyncio.sleep(0)
         return await super().read_response(*args, **options)
 
     def _leave_other_loop(self) -> None:

@@ -8,10 +8,14 @@ from functools import partial
 from importlib.abc import Loader
 from importlib.machinery import ModuleSpec
 from types import ModuleType
-from typing import NoReturn
+from typing import Final, NoReturn
 
 from pyredis_cluster.testing.fakeredis_adapter.clients import client_classes
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, unsupported
+from pyredis_cluster.testing.fakeredis_adapter.tcp_server import TcpFakeServer
+
+_VERSION: Final = "2.42.0"
+"""The release of fakeredis whose API the adapter has."""
 
 
 class Importer(Loader):
@@ -22,12 +26,13 @@ class Importer(Loader):
     """
 
     def __init__(self) -> None:
-        classes = client_classes() | {"FakeServer": FakeServer}
-        aliases = {"FakeRedis": classes["FakeAsyncRedis"], "FakeConnection": classes["FakeAsyncConnection"]}
-        kept = {
-            name: classes[name] for name in ("FakeServer", "FakeAsyncConnection", "FakeAsyncRedisConnection")
+        classes = client_classes() | {"FakeServer": FakeServer, "TcpFakeServer": TcpFakeServer}
+        asynchronous = {name: each for name, each in classes.items() if "Async" in name}
+        aliases = {name.replace("Async", ""): each for name, each in asynchronous.items()}
+        self._modules = {
+            "fakeredis": classes,
+            "fakeredis.aioredis": asynchronous | aliases | {"FakeServer": FakeServer},
         }
-        self._modules = {"fakeredis": classes, "fakeredis.aioredis": aliases | kept}
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """The specification of a module of fakeredis; None for other packages."""
@@ -39,7 +44,8 @@ class Importer(Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         """Fill the module."""
-        vars(module).update(self._modules[module.__name__], __getattr__=partial(_refuse, module.__name__))
+        classes, refuse = self._modules[module.__name__], partial(_refuse, module.__name__)
+        vars(module).update(classes, __all__=list(classes), __version__=_VERSION, __getattr__=refuse)
         importlib.import_module("fakeredis.aioredis")
 
     def remove(self) -> None:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import gc
 import os
+import socket
 import threading
+import time
 import weakref
 from collections.abc import Callable, Mapping
+from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
 
 from pyredis_cluster.testing.loop_thread import SHARED
@@ -16,6 +19,8 @@ from pyredis_cluster.version import NAMES, VALKEY_NAMES
 Version = tuple[int, ...] | float | str | None
 
 _EMULATED: Final = {"redis": NAMES, "valkey": VALKEY_NAMES}
+_DIRECTIVES: Final = {"notify-keyspace-events": "KEA"}
+"""fakeredis sends keyspace events without being asked to."""
 _STARTS_PER_COLLECTION: Final = 24
 """A server with a client has about five open files, and macOS allows a process 256."""
 
@@ -79,7 +84,7 @@ class FakeServer:
     def __init__(
         self, version: Version = None, server_type: str = "redis", config: Mapping[Any, Any] | None = None
     ) -> None:
-        name = _emulated(version, server_type, default=8)
+        name = _emulated(version, server_type)
         self.connected = True
         self.version = tuple(map(int, name.split(".")))
         self.server_type = server_type
@@ -87,9 +92,10 @@ class FakeServer:
         if server_type == "redis":
             options["modules"] = self._servers.options.get("modules", "all")
         directives = {_text(key): _text(value) for key, value in (config or {}).items()}
-        self._server = Server(config=directives, **options)
+        self._server = Server(config=_DIRECTIVES | directives, **options)
         self._servers.start(self)
         self._address = {"host": self._server.nodes[0].host, "port": self._server.nodes[0].port}
+        self._time = self._server.surroundings.movable
 
     @classmethod
     def get_server(cls, key: str, version: Version = None, server_type: str = "redis") -> FakeServer:
@@ -99,24 +105,49 @@ class FakeServer:
                 cls._servers_map[key] = cls(version, server_type)
             return cls._servers_map[key]
 
+    def _follow_time(self) -> None:
+        """Pass a patched `time.time` on to the server. Call this before each request.
+
+        If the server read it, its periodic work would use up the values of a mock.
+        """
+        if self._time is not None:
+            is_real = isinstance(time.time, BuiltinFunctionType)
+            self._time.patched_ns = None if is_real else max(round(float(time.time()) * 1e6) * 1000, 1)
+
+    def _open_socket(self) -> socket.socket:
+        """A TCP connection to the server, without `getaddrinfo`, which tests patch. Raises OSError."""
+        sock = socket.socket()
+        try:
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.connect((self._address["host"], self._address["port"]))
+        except BaseException:
+            sock.close()
+            raise
+        return sock
+
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(unsupported(f"FakeServer.{name}"))
 
 
 def server_at(address: Mapping[str, Any] | None, version: Version, server_type: str) -> FakeServer:
     """The server that all clients with this `host` and `port` or `path` share; for None, a new one."""
-    name = _emulated(version, server_type, default=7 if server_type == "redis" else 8)
+    name = _emulated(version, server_type)
     if address is None:
         return FakeServer(name, server_type)
     place = address.get("path") or f"{address.get('host', 'localhost')}:{address.get('port', 6379)}"
-    return FakeServer.get_server(f"{place}:{server_type}:v{name.partition('.')[0]}", name, server_type)
+    # In fakeredis, a client without a version shares its server with those that ask for version 7.
+    major = _emulated(version, server_type, default=7 if server_type == "redis" else 8).partition(".")[0]
+    return FakeServer.get_server(f"{place}:{server_type}:v{major}", name, server_type)
 
 
-def _emulated(version: Version, server_type: str, default: int) -> str:
-    """The name of a version. A major version stands for its newest release. Raises ValueError."""
+def _emulated(version: Version, server_type: str, default: Version = None) -> str:
+    """The name of a version. A major version stands for its newest release. Raises ValueError.
+
+    Without any version it is the newest, because fakeredis offers new commands by default.
+    """
     if (names := _EMULATED.get(server_type)) is None:
         raise ValueError(unsupported(f"server_type={server_type!r}, only 'redis' and 'valkey'"))
-    version = version or FakeServer._servers.options.get(f"{server_type}_version") or default
+    version = version or FakeServer._servers.options.get(f"{server_type}_version") or default or names[-1]
     wanted = (list(map(str, version)) if isinstance(version, tuple) else str(version).split("."))[:2]
     for name in reversed(names):
         if name.split(".")[: len(wanted)] == wanted:
