@@ -68,6 +68,10 @@ class Checker:
         """The digests of the scripts that clients have asked for."""
         self._always_allowed = self._allowed = allowed
         self._test = ""
+        self.clear()
+
+    def clear(self) -> None:
+        """Forget the findings and counts."""
         self._findings = Findings()
         self._spread = Spread()
         self._rounds: dict[str, _Round] = {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+from collections.abc import Generator
 from typing import Any, Final
 
 import pytest
@@ -13,6 +14,7 @@ from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.testing.finding.choices import baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.failures import Failures
+from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.fixtures.ini_values import option_path, raw_lines, unquoted
 from pyredis_cluster.testing.servers.base import profile_of
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -48,18 +50,41 @@ class CheckHooks:
         self._report: Report | None = None
         self._failures: Failures | None = None
         self._notes = list(self._baseline.problems)
+        self._forked = ForkedTests(config, "Not fully checked, because their forked process sent no results:")
         checking = contextlib.ExitStack()
         checking.enter_context(EVERYWHERE.by(self._checker))
         config.add_cleanup(checking.close)
 
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
+        """Count the next requests as those of this test, even if it sends them from a forked process."""
+        with contextlib.suppress(ValueError):  # The setup reports it.
+            self._checker.begin_test(item.nodeid, _allowed_in(item))
+        yield
+
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        """Count the next requests as those of this test. A wrong marker is an error of the test."""
-        entries = [entry for marker in item.iter_markers(ALLOW) for entry in marker.args or ["*"]]
+        """Begin one run of a test. A wrong marker is an error of the test."""
+        if self._forked.is_in_child:
+            self._checker.clear()  # The parent has these findings already.
         try:
-            self._checker.begin_test(item.nodeid, AllowList(entries))
+            self._checker.begin_test(item.nodeid, _allowed_in(item))
         except ValueError as error:
             raise pytest.fail.Exception(f"{ALLOW}: {error}", pytrace=False) from None
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+        """In a forked process, attach the findings to the last report, which is sent to the parent."""
+        outcome = yield
+        if call.when == "teardown" and self._forked.is_in_child:
+            vars(outcome.get_result())[_OUTPUT] = self._checker.export()
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Take over the findings of a forked process, before xdist passes the report on."""
+        if exported := vars(report).pop(_OUTPUT, None):
+            self._checker.merge(exported)
+            self._forked.has_seen_test = True
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
@@ -100,3 +125,8 @@ class CheckHooks:
             terminalreporter.line("\n".join([str(self._report), *self._notes]))
         if self._failures is not None:
             self._failures.add_to_summary(terminalreporter)
+
+
+def _allowed_in(item: pytest.Item) -> AllowList:
+    """The cases that the markers of a test accept. Raises ValueError."""
+    return AllowList(entry for marker in item.iter_markers(ALLOW) for entry in marker.args or ["*"])

@@ -16,6 +16,7 @@ from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Run
 from pyredis_cluster.finders.fault_runs.points import Point
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, argument_for, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
+from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.options import MARKER
 from pyredis_cluster.testing.finding.progress import Progress
 
@@ -48,12 +49,14 @@ class FaultHooks:
         self._tried_count = 0
         self.has_tried_nothing = False
         self._is_interrupted = False
+        if is_for_all:
+            ForkedTests(config, "Not run with faults, because they ran in a forked process:")
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
         """Make all runs of a test that gets faults. Returns None for any other test."""
         marker = item.get_closest_marker(MARKER)
-        if marker is None and not self._is_for_all:
+        if marker is None and (not self._is_for_all or _needs_fork(item)):
             return None
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         reports = self._run_all(item, marker)
@@ -147,6 +150,11 @@ class FaultHooks:
         self.has_tried_nothing = is_due and not self._tried_count and session.exitstatus == pytest.ExitCode.OK
         if self.has_tried_nothing:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
+def _needs_fork(item: pytest.Item) -> bool:
+    """Whether the test has the marker of pytest-forked. In this process, it could break other tests."""
+    return item.get_closest_marker("forked") is not None and hasattr(item.config.option, "forked")
 
 
 def _of_replay(attempt: Attempt) -> _Tally:

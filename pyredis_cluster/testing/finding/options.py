@@ -155,8 +155,11 @@ def pytest_configure(config: pytest.Config) -> None:
         raise pytest.UsageError("--redis-fail-on needs --redis-find-bugs")
     if searches and option.redis_faults:
         raise pytest.UsageError("--redis-find-bugs cannot be used with --redis-faults")
-    if checks or searches or option.redis_faults or option.redis_fault_at:
-        _refuse_other_processes(config)
+    injects_faults = searches or option.redis_faults or option.redis_fault_at
+    if injects_faults and getattr(option, "forked", False):
+        raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
+    if checks or injects_faults:
+        _refuse_shared_port(config)
         _enter_project(config)
     if searches:
         from pyredis_cluster.testing.finding.search_hooks import SearchHooks
@@ -184,9 +187,7 @@ def is_search(config: pytest.Config) -> bool:
     return bool(option.redis_find_bugs or option.redis_find_bugs_json or is_of_call)
 
 
-def _refuse_other_processes(config: pytest.Config) -> None:
-    if getattr(config.option, "forked", False):
-        raise pytest.UsageError("the checks and fault runs cannot follow forked tests: leave out --forked")
+def _refuse_shared_port(config: pytest.Config) -> None:
     has_workers = getattr(config.option, "dist", "no") != "no" and config.option.tx
     if has_workers and any(port_of(config, fixture) for fixture in FIXTURES):
         raise pytest.UsageError(

@@ -27,6 +27,7 @@ from pyredis_cluster.testing.finding.attempts import Attempts, argument_for
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
+from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.options import NO_PAIRS
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.search_runs import SearchRuns
@@ -59,6 +60,7 @@ class SearchHooks:
         self._tests: dict[str, Test] = {}
         self._results = Results()
         self._report: Report | None = None
+        self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Clients of wider fixtures stay connected, and some faults need packets.
         config.add_cleanup(partial(setattr, SHARED, "allows_direct", SHARED.allows_direct))
         SHARED.allows_direct = False
@@ -66,7 +68,7 @@ class SearchHooks:
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Record the requests of a test. One with the marker has its own runs."""
-        if self._attempts.current is not None:
+        if self._attempts.current is not None or self._forked.is_in_child:
             yield
             return
         began_s = real_time.monotonic()
@@ -87,7 +89,7 @@ class SearchHooks:
         """After the last test, keep the fixtures of the session for the search."""
         state: Any = item.session._setupstate
         with pytest.MonkeyPatch.context() as patches:
-            if nextitem is None:
+            if nextitem is None and not self._forked.is_in_child:
                 keeping_session = partial(state.teardown_exact, item.session)
                 patches.setitem(vars(state), "teardown_exact", lambda _: keeping_session())
             yield

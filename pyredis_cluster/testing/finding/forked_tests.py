@@ -1,0 +1,56 @@
+"""Names the tests that a bug finder has missed because a plugin, such as pytest-forked, forked for them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Generator
+from typing import Any
+
+import pytest
+
+
+class ForkedTests:
+    """A plugin of one bug finder, which registers itself. The summary lists the tests under `heading`."""
+
+    def __init__(self, config: pytest.Config, heading: str) -> None:
+        self._heading = heading
+        self._process_id = os.getpid()
+        self._missed: list[str] = []
+        self.has_seen_test = False
+        """Whether the current test runs in this process, or the finder has received its results."""
+        getattr(config, "workeroutput", {})[heading] = self._missed
+        config.pluginmanager.register(self)
+
+    @property
+    def is_in_child(self) -> bool:
+        """Whether this process was forked from pytest."""
+        return os.getpid() != self._process_id
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, Any, None]:
+        """Note a test that has ended without being seen."""
+        self.has_seen_test = False
+        yield
+        if not self.has_seen_test:
+            self._missed.append(item.nodeid)
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_setup(self) -> Generator[None, Any, None]:
+        """Note that the test runs here. A child changes only its own copy of the flag."""
+        self.has_seen_test = True
+        yield
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Do not list a test that was skipped before it began."""
+        self.has_seen_test |= report.when == "setup" and report.skipped
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        """Add the tests of an xdist worker."""
+        self._missed += getattr(node, "workeroutput", {}).get(self._heading, [])
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        """List the tests after the finder's report."""
+        if self._missed:
+            terminalreporter.line("\n  ".join([self._heading, *sorted(self._missed)]), yellow=True)
