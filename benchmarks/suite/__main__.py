@@ -28,8 +28,10 @@ from tests.support.servers import start_server
 _WITH_ONE_CLIENT = (
     "real server, one client",
     "redis_server_env",
+    "run --standalone",
     "real cluster, one client",
     "redis_cluster_env",
+    "run",
 )
 _ALTERNATIVES = (
     "fakeredis",
@@ -71,35 +73,58 @@ def _real_ports(baseline: str) -> Iterator[dict[str, int]]:
     "--compile/--no-compile", "compiled", default=True, help="Install bytecode like pip, or none like uv."
 )
 @click.option("--chart", type=click.Path(dir_okay=False, path_type=Path), help="Write an SVG file, too.")
+@click.option(
+    "--against",
+    type=click.Path(exists=True, file_okay=False, resolve_path=True),
+    help="Also measure this checkout, in columns marked (other).",
+)
 def main(
-    runs: int, baseline: str, on: tuple[str, ...], chosen: tuple[str, ...], compiled: bool, chart: Path | None
+    runs: int,
+    baseline: str,
+    on: tuple[str, ...],
+    chosen: tuple[str, ...],
+    compiled: bool,
+    chart: Path | None,
+    against: str | None,
 ) -> None:
     """Print how long tests take on our fixtures, on fakeredis, and on real servers."""
     names = ("fakeredis", *on) if on else _ALTERNATIVES
     suites = chosen or tuple(_SUITES)
     times: dict[Any, list[float]] = defaultdict(list)
     with tempfile.TemporaryDirectory() as directory, _real_ports(baseline) as ports:
-        ours, theirs = (
-            Environment(Path(directory, name), [*packages, "pytest-asyncio"], _CASES, compiled=compiled)
-            for name, packages in (("ours", [str(_PROJECT)]), ("theirs", ["fakeredis", "hiredis"]))
-        )
+
+        def install(name: str, *packages: str) -> Environment:
+            return Environment(
+                Path(directory, name), [*packages, "pytest-asyncio"], _CASES, compiled=compiled
+            )
+
+        theirs, ours = install("theirs", "fakeredis", "hiredis"), {"": install("ours", str(_PROJECT))}
+        if against:
+            ours[" (other)"] = install("other", against)
+        columns = {
+            name + mark: (name, environment)
+            for name in names
+            for mark, environment in (ours if name.startswith(("redis_", "run")) else {"": theirs}).items()
+        }
         versions = [f"{package} {theirs.version_of(package)}" for package in ("pytest", "redis", "fakeredis")]
-        for _, suite, name in itertools.product(range(runs), suites, names):
-            environment, (test, variables) = ours if name.startswith("redis_") else theirs, _SUITES[suite]
+        for _, suite, column in itertools.product(range(runs), suites, columns):
+            (name, environment), (test, variables) = columns[column], _SUITES[suite]
             variables = variables | {
                 "SUITE_ON": name,
                 "SUITE_PORT": str(ports.get(name.partition(",")[0], 0)),
             }
             variables["PYTEST_ADDOPTS"] = f"-o {name}=REDIS_URL" * name.endswith("_env")
+            under = name.split() if name.startswith("run") else []
             environment.forget_runs()
             for turn in _TURNS:
-                times[turn, suite, name].append(environment.pytest_s(test, variables))
+                times[turn, suite, column].append(environment.pytest_s(test, variables, under))
     click.echo(f"{machine()}, {', '.join(versions)}, {baseline}")
     for turn in _TURNS:
         medians = {
-            suite: {name: statistics.median(times[turn, suite, name]) for name in names} for suite in suites
+            suite: {name: statistics.median(times[turn, suite, name]) for name in columns} for suite in suites
         }
-        click.echo(f"\n| {turn}: seconds (× fakeredis) | {' | '.join(names)} |\n|---|{'---:|' * len(names)}")
+        click.echo(f"\n| {turn}: seconds (× fakeredis) | {' | '.join(columns)} |")
+        click.echo(f"|---|{'---:|' * len(columns)}")
         for suite, row in medians.items():
             cells = (f"{seconds:.2f} ({seconds / row['fakeredis']:.2f})" for seconds in row.values())
             click.echo(f"| {suite} | {' | '.join(cells)} |")

@@ -3,6 +3,7 @@
 The variable SUITE_ON names what the tests run on, and SUITE_PORT the port of a real server. Each test gets
 an empty database and a new client, in the way that each alternative documents. With an ini option such as
 `redis_server_env`, and with "one client", all blocking tests share a client, as those of an application do.
+They also do under `pyredis-cluster run`, where FAULT RESET precedes each test that uses Redis.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from typing import Any
 import pytest
 
 ON = os.environ["SUITE_ON"]
+IS_UNDER_RUN = ON.startswith("run")
 PORT = int(os.environ.get("SUITE_PORT", 0))
 TESTS = range(int(os.environ.get("SUITE_TESTS", 300)) * int(os.environ.get("SUITE_FACTOR", 1)))
 
@@ -44,20 +46,29 @@ def steps(client: Any, number: int) -> Iterator[tuple[Any, object]]:
 
 
 def _real(module: Any) -> Any:
-    kind: Any = module.RedisCluster if "cluster" in ON else module.Redis
+    kind: Any = module.RedisCluster if "cluster" in ON or ON == "run" else module.Redis
     return kind(host="127.0.0.1", port=PORT) if PORT else kind.from_url(os.environ["REDIS_URL"])
 
 
 _shared = cache(_real)
 
 
+@cache
+def _control() -> Any:
+    import redis
+
+    return redis.Redis.from_url(os.environ["REDIS_URL"])
+
+
 @pytest.fixture
 def client(request: pytest.FixtureRequest) -> Iterator[Any]:
     made: Any
-    if ON.endswith(("_env", "one client")):
+    if IS_UNDER_RUN or ON.endswith(("_env", "one client")):
         import redis
 
-        if PORT:
+        if IS_UNDER_RUN:
+            _control().execute_command("FAULT", "RESET")
+        elif PORT:
             _shared(redis).flushall()
         yield _shared(redis)
         return
@@ -96,9 +107,11 @@ async def async_client(request: pytest.FixtureRequest) -> AsyncIterator[Any]:
         import redis.asyncio
 
         made = redis.asyncio.Redis.from_url(request.getfixturevalue("async_redis_server").url)
-    elif ON.endswith("_env"):
+    elif IS_UNDER_RUN or ON.endswith("_env"):
         import redis.asyncio
 
+        if IS_UNDER_RUN:
+            _control().execute_command("FAULT", "RESET")
         made = _real(redis.asyncio)
     else:
         made = request.getfixturevalue(f"async_{ON}").client()

@@ -16,7 +16,8 @@ def bar_chart(seconds: Mapping[str, Mapping[str, float]]) -> str:
         y += _ROW + 6
         shapes.append(f'<text x="10" y="{y - 6}" font-weight="bold">{escape(kind)}</text>')
         for name, value in row.items():
-            colour, length = "#c6302b" if name.startswith("redis_") else "#9aa0a6", round(value * scale)
+            colour = "#c6302b" if name.startswith(("redis_", "run")) else "#9aa0a6"
+            length = round(value * scale)
             shapes += [
                 f'<text x="{_LABELS - 8}" y="{y + 15}" text-anchor="end">{escape(name)}</text>',
                 f'<rect x="{_LABELS}" y="{y + 2}" width="{length}" height="{_ROW - 6}" fill="{colour}"/>',

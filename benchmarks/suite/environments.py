@@ -6,7 +6,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -45,12 +45,16 @@ class Environment:
         for path in set(self._directory.rglob("*.pyc")) - self._installed:
             path.unlink()
 
-    def pytest_s(self, test: str, variables: Mapping[str, str]) -> float:
-        """The seconds that pytest takes for `test` of the suite. Raises ClickException if it fails."""
+    def pytest_s(self, test: str, variables: Mapping[str, str], under: Sequence[str] = ()) -> float:
+        """The seconds that pytest takes for `test` of the suite. Raises ClickException if it fails.
+
+        With `under`, `pyredis-cluster` gets these arguments and starts pytest, all within the measured time.
+        """
         usual = {
             name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYTEST"))
         }
         command = ["-m", "pytest", "-q", "--asyncio-mode=auto", f"test_suite.py::{test}"]
+        wrapper = [str(self._python.with_name("pyredis-cluster")), *under, "--"] if under else []
         began_s = time.perf_counter()
-        _run(self._python, *command, cwd=self._directory, env={**usual, **variables})
+        _run(*wrapper, self._python, *command, cwd=self._directory, env={**usual, **variables})
         return time.perf_counter() - began_s
