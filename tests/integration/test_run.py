@@ -201,3 +201,25 @@ def test_the_manual_quotes_the_suites_that_ci_runs(language: str) -> None:
 def test_the_manual_quotes_the_set_up_file_that_ci_runs() -> None:
     _, code = (ROOT / "tests/clients/node/parallel/cluster.mjs").read_text("utf-8").split("\n", 1)
     assert f"```js\n{code}```" in (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
+
+
+@pytest.mark.parametrize(("options", "kind"), [((), "RedisCluster"), (("--standalone",), "Redis")])
+def test_the_recipe_for_pytest_resets_data_and_settings(
+    tmp_path: Path, options: tuple[str, ...], kind: str
+) -> None:
+    page = (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
+    [conftest] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    tests = f"""
+import os, pytest, redis
+client = redis.{kind}.from_url(os.environ["REDIS_URL"])
+
+@pytest.mark.parametrize("turn", range(3))
+def test_it(turn):
+    assert [client.incr(key) for key in "abc"] == [1, 1, 1]
+    client.config_set("maxmemory", 1)
+"""
+    (tmp_path / "conftest.py").write_text(conftest, "utf-8")
+    (tmp_path / "test_it.py").write_text(tests, "utf-8")
+    with started(OURS, "run", *options, "--", sys.executable, "-m", "pytest", directory=tmp_path) as process:
+        assert process.wait() == 0, process.text()
+        assert "3 passed" in process.text()
