@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.execution.call import Call
@@ -29,11 +30,18 @@ _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
 
 _CLUSTER_IS_DISABLED = CommandError("ERR This instance has cluster support disabled")
 
+_DERIVED: dict[Version, tuple[Mapping[bytes, Command], dict[bytes, Command]]] = {}
+"""The last read-only table of each version, and its result. Deriving it takes half of a server's start."""
+
 
 def commands_as_of(commands: Mapping[bytes, Command], of: Version) -> dict[bytes, Command]:
     """The commands of Redis version `of`. O(commands)."""
-    found = {name: _as_of(command, of) for name, command in commands.items()}
-    return {name: command for name, command in found.items() if command is not None}
+    source, derived = _DERIVED.get(of, (None, {}))
+    if source is not commands:
+        derived = {name: found for name, each in commands.items() if (found := _as_of(each, of)) is not None}
+        if isinstance(commands, MappingProxyType):
+            _DERIVED[of] = commands, derived
+    return dict(derived)
 
 
 def _as_of(command: Command, of: Version) -> Command | None:
