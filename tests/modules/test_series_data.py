@@ -143,6 +143,13 @@ def test_a_new_series_does_not_inherit_the_rule_of_a_deleted_one(harness):
     assert harness.run("TS.QUERYINDEX room=1") == [b"{a}raw", b"{a}twa"]
 
 
+def test_latest_reads_the_source_in_database_0():
+    lines = ["TS.CREATE a", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION sum 10", "TS.ADD a 1 1"]
+    with Server(**WITH_SERIES) as server:
+        assert ask(server.port, "SELECT 2", *lines, "TS.ADD a 11 72", "TS.GET b LATEST")[-1] == "[:0 +1]"
+        assert ask(server.port, *lines, "TS.ADD a 11 70", "SELECT 2", "TS.GET b LATEST")[-1] == "[:10 +70]"
+
+
 def test_deleting_the_open_bucket_opens_the_one_before():
     with Server(**WITH_SERIES) as server:
         ask(server.port, "TS.CREATE a", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION sum 10")

@@ -24,9 +24,14 @@ from pyredis_cluster.protocol.reply import Reply, Status
 from pyredis_cluster.version import has
 
 
+def _latest(call: Call, series: Series) -> Sample | None:
+    # The real module looks for the source in database 0, whichever one the client has selected.
+    return compaction.open_bucket(call.server.keyspace.databases[0], series)
+
+
 def last_of(call: Call, series: Series, *, wants_latest: bool) -> list[Sample]:
     """The last sample of a series, if it has one."""
-    sample = (compaction.open_bucket(call.db, series) if wants_latest else None) or series.last
+    sample = (_latest(call, series) if wants_latest else None) or series.last
     return [sample] if sample else []
 
 
@@ -37,7 +42,7 @@ def last_reply(call: Call, samples: list[Sample]) -> Reply:
 
 def samples_of(call: Call, series: Series, query: Range) -> list[Sample]:
     """The result of a range."""
-    return query.of(series, compaction.open_bucket(call.db, series) if query.wants_latest else None)
+    return query.of(series, _latest(call, series) if query.wants_latest else None)
 
 
 @command("TS.GET", READONLY, 2, 3)
