@@ -74,7 +74,7 @@ def call_later(loop: asyncio.AbstractEventLoop, delay_s: float, callback: Callab
 async def sleep(delay_s: float) -> None:
     """Like `asyncio.sleep`, but it also ends under freezegun."""
     over = asyncio.Event()
-    timer = call_later(asyncio.get_running_loop(), delay_s, over.set)
+    timer = call_later(asyncio.events.get_running_loop(), delay_s, over.set)
     try:
         await over.wait()
     finally:

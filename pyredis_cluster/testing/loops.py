@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 def current_loop() -> asyncio.AbstractEventLoop | None:
     """The event loop that runs in this thread, if any."""
     try:
-        return asyncio.get_running_loop()
+        return asyncio.events.get_running_loop()  # Tests patch the names in `asyncio` itself.
     except RuntimeError:
         return None
 

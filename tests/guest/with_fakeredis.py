@@ -111,6 +111,28 @@ def test_arguments():
     assert asyncio.run(FakeAsyncRedis(connection_pool_class=redis.asyncio.BlockingConnectionPool).ping())
 
 
+def test_no_name_is_looked_up():
+    with mock.patch("socket.getaddrinfo", side_effect=AssertionError), ThreadPoolExecutor(1) as thread:
+        assert thread.submit(FakeRedis().ping).result()
+        assert asyncio.run(FakeAsyncRedis().ping())
+
+
+def test_patched_functions_of_asyncio():
+    async def count():
+        with mock.patch("asyncio.get_running_loop", object):
+            return await FakeAsyncRedis(socket_timeout=None, socket_connect_timeout=None).incr("k")
+
+    assert asyncio.run(count()) == 1
+
+
+def test_an_acl_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    config = {b"aclfile": b"users.acl"}
+    FakeRedis(server=FakeServer(config=config)).pipeline(False).acl_setuser("ann").acl_save().execute()
+    assert "user ann" in (tmp_path / "users.acl").read_text("utf-8")
+    assert FakeRedis(server=FakeServer(config=config)).acl_getuser("ann")
+
+
 def test_a_tcp_server():
     with fakeredis.TcpFakeServer(("127.0.0.1", 0), server_version=6) as server:
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
@@ -136,8 +158,8 @@ def test_a_disconnected_server_fails_at_once_and_keeps_its_data():
     client.set("k", 1)
     listener = client.pubsub()
     listener.subscribe("news")
-    assert listener.get_message(timeout=10)
     server.connected = False
+    assert listener.get_message()["type"] == "subscribe"
     for call in (client.ping, client.ping, client.pipeline().incr("k").execute, listener.get_message):
         with pytest.raises(redis.ConnectionError, match="emulating"):
             call()
@@ -157,6 +179,8 @@ def test_valkey():
     assert fakeredis.FakeValkey.from_url("valkey://localhost:5").set("k", 1)
     assert asyncio.run(fakeredis.FakeAsyncValkey(host="localhost", port=5).get("k")) == b"1"
     assert "valkey_version" in fakeredis.FakeStrictValkey().info()
+    with pytest.raises(ValueError, match="must be valkey"):
+        fakeredis.FakeValkey(server_type="redis")
     with pytest.raises(valkey.ConnectionError):
         fakeredis.FakeValkey(connected=False).ping()
 

@@ -276,7 +276,7 @@ class MovableLoop:
 
     async def _settle(self) -> None:
         for _ in range(_TURNS_TO_HEAR):
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
 
 
 class MovableClock:

@@ -42,7 +42,8 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
     # slows down the server's start.
     host = None if address in ("*", "::*") else address.encode() if address.isascii() else address
     try:
-        found = socket.getaddrinfo(host, port, family, socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        # Tests patch `socket.getaddrinfo` to forbid or fake the lookups of their application.
+        found = _socket.getaddrinfo(host, port, family, socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
     except socket.gaierror as error:
         raise OSError(error.errno, error.strerror) from None
     except ValueError:

@@ -55,6 +55,8 @@ class _Client(Mixin):  # type: ignore[misc]
     @classmethod
     def _redirect(cls, pool: Any, own: dict[str, Any], *, is_shared: bool) -> None:
         server_type = cls._fake_connection.library.__name__
+        if server_type == "valkey" and own.get("server_type", server_type) != server_type:
+            raise ValueError("server_type must be valkey")
         server = take_server(pool.connection_kwargs | own, server_type, is_shared=is_shared)
         pool.connection_kwargs["server"] = server
         pool.connection_class = own.get("connection_class", cls._fake_connection)

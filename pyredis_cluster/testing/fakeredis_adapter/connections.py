@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
+from pyredis_cluster.testing.clients.direct import DirectConnection, connect_directly
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, server_at, unsupported
 from pyredis_cluster.testing.loop_thread import SHARED
 
@@ -89,7 +91,9 @@ class BlockingConnection(_Connection):
 
     def _connect(self) -> Any:
         self._require_connected()
-        sock = _KEPT[self] = super()._connect()
+        direct = connect_directly(self.host, self.port) if isinstance(self, DirectConnection) else None
+        sock = _KEPT[self] = direct or self._server._open_socket(self.socket_connect_timeout)
+        sock.settimeout(self.socket_timeout)
         return sock
 
     def send_packed_command(self, *args: Any, **options: Any) -> None:
@@ -105,6 +109,9 @@ class BlockingConnection(_Connection):
 
     def can_read(self, timeout: float = 0) -> Any:
         self._require_readable()
+        return self._has_data(timeout)
+
+    def _has_data(self, timeout: float) -> Any:
         if (is_readable := super().can_read(timeout)) or not self._is_subscriber:
             return is_readable
         self._settle()
@@ -115,13 +122,16 @@ class BlockingConnection(_Connection):
         return super().read_response(*args, **options)
 
     def _require_readable(self) -> None:
-        if not (self._server.connected or super().can_read(0)):
+        if not (self._server.connected or self._has_data(0)):
             self.disconnect()
             self._require_connected()
 
 
 class AsyncConnection(_Connection):
-    """The connection of an asyncio client. As in fakeredis, it can go from one event loop to the next."""
+    """The connection of an asyncio client. As in fakeredis, it can go from one event loop to the next.
+
+    It takes functions from the submodules of `asyncio`, because tests patch their usual names.
+    """
 
     _stream_loop: asyncio.AbstractEventLoop | None = None
     _writer: Any
@@ -129,7 +139,7 @@ class AsyncConnection(_Connection):
     async def _connect(self) -> None:
         self._require_connected()
         await super()._connect()
-        self._stream_loop = asyncio.get_running_loop()
+        self._stream_loop = asyncio.events.get_running_loop()
         closer = _KEPT[self] = _closing(self._writer)
         await anext(closer)
 
@@ -154,14 +164,14 @@ class AsyncConnection(_Connection):
         if not self._server.connected:
             await self.disconnect()
             self._require_connected()
-        if self._is_subscriber:
+        if self._is_subscriber and options.get("timeout") not in (None, math.inf):
             self._settle()
             for _ in range(_TURNS_TO_READ):
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
         return await super().read_response(*args, **options)
 
     def _leave_other_loop(self) -> None:
-        if self._stream_loop is not asyncio.get_running_loop():
+        if self._stream_loop is not asyncio.events.get_running_loop():
             self._reader = self._writer = None
 
     def __del__(self) -> None:

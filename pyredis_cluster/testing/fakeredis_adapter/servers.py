@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import gc
 import os
+import shutil
 import socket
+import tempfile
 import threading
 import time
 import weakref
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
 
@@ -92,6 +95,8 @@ class FakeServer:
         if server_type == "redis":
             options["modules"] = self._servers.options.get("modules", "all")
         directives = {_text(key): _text(value) for key, value in (config or {}).items()}
+        if directives.get("aclfile"):
+            directives = self._with_acl_file(directives)
         self._server = Server(config=_DIRECTIVES | directives, **options)
         self._servers.start(self)
         self._address = {"host": self._server.nodes[0].host, "port": self._server.nodes[0].port}
@@ -105,6 +110,15 @@ class FakeServer:
                 cls._servers_map[key] = cls(version, server_type)
             return cls._servers_map[key]
 
+    def _with_acl_file(self, directives: dict[str, Any]) -> dict[str, Any]:
+        """In fakeredis the file need not exist. Only a server with a `dir` uses the real disk."""
+        path = Path(directives.get("dir", ""), directives["aclfile"]).absolute()
+        if not path.exists():
+            path.touch()
+        directory = tempfile.mkdtemp(prefix="pyredis-cluster-")
+        weakref.finalize(self, shutil.rmtree, directory, ignore_errors=True)
+        return {"dir": directory, **directives, "aclfile": str(path)}
+
     def _follow_time(self) -> None:
         """Pass a patched `time.time` on to the server. Call this before each request.
 
@@ -114,11 +128,12 @@ class FakeServer:
             is_real = isinstance(time.time, BuiltinFunctionType)
             self._time.patched_ns = None if is_real else max(round(float(time.time()) * 1e6) * 1000, 1)
 
-    def _open_socket(self) -> socket.socket:
+    def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
         """A TCP connection to the server, without `getaddrinfo`, which tests patch. Raises OSError."""
         sock = socket.socket()
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.settimeout(timeout_s)
             sock.connect((self._address["host"], self._address["port"]))
         except BaseException:
             sock.close()
@@ -146,7 +161,8 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
     Without any version it is the newest, because fakeredis offers new commands by default.
     """
     if (names := _EMULATED.get(server_type)) is None:
-        raise ValueError(unsupported(f"server_type={server_type!r}, only 'redis' and 'valkey'"))
+        reason = unsupported("types other than 'redis' and 'valkey'")
+        raise ValueError(f"Unsupported server type: {server_type}; {reason}")
     version = version or FakeServer._servers.options.get(f"{server_type}_version") or default or names[-1]
     wanted = (list(map(str, version)) if isinstance(version, tuple) else str(version).split("."))[:2]
     for name in reversed(names):
