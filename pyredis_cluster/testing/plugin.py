@@ -18,6 +18,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import sys
+import threading
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -228,8 +229,16 @@ def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: s
             pytest.fail(reason, pytrace=False)
         servers.surroundings.log.clear()
         vars(request.node).setdefault(_LENT, []).append((servers, pool.thread))
-        lending.callback(servers.surroundings.clients.disconnect)
+        lending.callback(_end_test, servers, pool, threading.enumerate())
         yield servers
+
+
+def _end_test(servers: Any, pool: Pool, earlier_threads: list[threading.Thread]) -> None:
+    from pyredis_cluster.testing.clients.leftovers import detach
+
+    addresses = servers.surroundings.clients.end_test(earlier_threads)
+    if addresses and not pool.thread.has_inherited(servers):
+        pool.thread.call(detach, servers.surroundings.servers, addresses)
 
 
 def _options(request: pytest.FixtureRequest, kind: type[Any], marker: str) -> dict[str, Any]:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 def of_node(node: Node, options: Mapping[str, Any]) -> Redis:
     """A client of one server."""
-    return made_direct(node.client(**options), options)
+    return node.surroundings.clients.add(made_direct(node.client(**options), options))
 
 
 def startup_nodes(cluster: Cluster) -> list[ClusterNode]:
@@ -30,7 +30,7 @@ def startup_nodes(cluster: Cluster) -> list[ClusterNode]:
 
 def of_cluster(cluster: Cluster, options: Mapping[str, Any]) -> RedisCluster:
     """A client of a cluster."""
-    return asynchronous_client(cluster, options)
+    return cluster.surroundings.clients.add(asynchronous_client(cluster, options))
 
 
 def of_sentinels(group: SentinelGroup, options: Mapping[str, Any]) -> Sentinel:
@@ -40,4 +40,4 @@ def of_sentinels(group: SentinelGroup, options: Mapping[str, Any]) -> Sentinel:
 
 def of_primary(group: SentinelGroup, options: Mapping[str, Any]) -> Redis:
     """A client of the endpoint, or else one that asks the sentinels for the primary."""
-    return group.client(**options)
+    return group.surroundings.clients.add(group.client(**options))

@@ -1,10 +1,16 @@
-"""The blocking clients that a test got from its servers, and may not have closed."""
+"""The clients that a test got from its servers, and may not have closed."""
 
 from __future__ import annotations
 
+import asyncio
+import inspect
+import threading
 import weakref
 from collections import deque
+from collections.abc import Collection
 from typing import Any, TypeVar
+
+from pyredis_cluster.testing.clients.leftovers import addresses_of, busy_connections, lock_out, pools_of
 
 _T = TypeVar("_T")
 
@@ -18,7 +24,9 @@ class OpenClients:
 
     def add(self, client: _T, *, keep: bool = False) -> _T:
         """Note a client and return it. `keep` is for one that only the garbage collector can free."""
-        self._clients.add(client)
+        if getattr(client, "auto_close_connection_pool", True):  # or else the pool is the user's
+            # A subscriber keeps the pool alive, but not the client.
+            self._clients.add(getattr(client, "connection_pool", client))
         if keep:
             self._kept.append(client)
         return client
@@ -26,8 +34,28 @@ class OpenClients:
     def disconnect(self) -> None:
         """Close the connections that are not in use. A client that is used again reconnects."""
         for client in list(self._clients):
-            is_cluster = hasattr(client, "nodes_manager")
-            for each in [node.redis_connection for node in client.get_nodes()] if is_cluster else [client]:
-                if each is not None and getattr(each, "auto_close_connection_pool", True):
-                    each.connection_pool.disconnect(inuse_connections=False)
+            for pool in pools_of(client):
+                if not inspect.iscoroutinefunction(pool.disconnect):
+                    pool.disconnect(inuse_connections=False)
         self._kept.clear()
+
+    def end_test(self, earlier: Collection[threading.Thread]) -> set[tuple[str, str]]:
+        """Lock out the workers of a test that has ended. Returns the addresses of the connections in use.
+
+        Workers are the threads that did not run `earlier`. If a client is in use, they are all other threads,
+        or all tasks of its event loop.
+        """
+        others = set(threading.enumerate()) - {threading.current_thread()}
+        addresses: set[tuple[str, str]] = set()
+        for client in list(self._clients):
+            busy = busy_connections(client)
+            addresses.update(addresses_of(busy))
+            if workers := (others | _tasks_of(busy) if busy else others.difference(earlier)):
+                lock_out(client, workers)
+        self.disconnect()
+        return addresses
+
+
+def _tasks_of(connections: list[Any]) -> set[asyncio.Task[Any]]:
+    loops = {each._writer._loop for each in connections if getattr(each, "_writer", None)}
+    return {task for loop in loops for task in asyncio.all_tasks(loop)}

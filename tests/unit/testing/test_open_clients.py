@@ -56,3 +56,75 @@ def test_the_search_for_a_line_keeps_no_client_alive() -> None:
         finally:
             gc.enable()
     assert check.report().errors[0].lines
+
+
+WORKERS = """
+import asyncio, queue, threading
+import pytest
+
+outcomes = queue.SimpleQueue()
+go_on = threading.Event()
+
+def start(work):
+    def run():
+        try:
+            outcomes.put(work())
+        except Exception as error:
+            outcomes.put(str(error))
+
+    threading.Thread(target=run, daemon=True).start()
+
+def holder(servers):
+    return servers.node_for("jobs") if hasattr(servers, "node_for") else getattr(servers, "primary", servers)
+
+def wait_for(servers, text):
+    assert any(text in holder(servers).run("INFO", "clients") for _ in range(100_000))
+"""
+LOCKED_OUT = "the test that started this worker has ended: stop the worker in that test"
+
+
+@pytest.mark.parametrize("fixture", ["redis_server", "redis_cluster", "redis_sentinel"])
+def test_workers_that_are_left_behind_take_nothing(pytester: pytest.Pytester, fixture: str) -> None:
+    tests = f"""
+subscribers = []
+
+def test_first({fixture}):
+    client, idle = {fixture}.client(socket_timeout=None), {fixture}.client()
+    subscribers.append(holder({fixture}).client().pubsub())
+    subscribers[0].subscribe("news")
+    assert subscribers[0].get_message(timeout=30)
+    start(lambda: client.blpop("jobs", 0))
+    start(lambda: client.blpop("jobs", 600))
+    start(lambda: go_on.wait() and idle.lpop("jobs"))
+    wait_for({fixture}, b"blocked_clients:2")
+
+def test_second({fixture}):
+    assert outcomes.get(timeout=30) is None
+    client = {fixture}.client()
+    client.rpush("jobs", "mine")
+    go_on.set()
+    assert outcomes.get(timeout=30) == {LOCKED_OUT!r}
+    assert holder({fixture}).run("PUBLISH", "news", "x") == 0
+    assert client.llen("jobs") == 1
+    subscribers[0].close()
+"""
+    pytester.makepyfile(WORKERS + tests)
+    pytester.runpytest_subprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
+
+
+@pytest.mark.parametrize("fixture", ["async_redis_server", "async_redis_cluster"])
+def test_a_task_that_is_left_behind_takes_nothing(pytester: pytest.Pytester, fixture: str) -> None:
+    tests = f"""
+async def work(client):
+    while not await client.blpop("jobs", 600):
+        pass
+
+def test_first({fixture}):
+    start(lambda: asyncio.run(work({fixture}.client())))
+    wait_for({fixture}, b"blocked_clients:1")
+
+def test_second({fixture}):
+    assert outcomes.get(timeout=30) == {LOCKED_OUT!r}
+"""
+    pytester.makepyfile(WORKERS + tests)
+    pytester.runpytest_subprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
