@@ -92,6 +92,35 @@ _FOR_EACH_CLIENT = (
 """The clients take turns in sending these, and then stay connected."""
 
 
+def data_lines(size: int) -> Iterator[str]:
+    """The requests that store the data on which the cases work."""
+    yield from ("SADD @few m1 m2 m3", "XGROUP CREATE @crowd group 0 MKSTREAM")
+    yield from (line.replace("#", str(size)) for line in _FIRST_OF_MODULES)
+    for lines, count in (_FOR_EACH_ELEMENT, size), (_FOR_EACH_TENTH, size // 10):
+        for number in range(1, count + 1):
+            yield from (line.replace("#", str(number)) for line in lines)
+    yield from (
+        f"GEOADD @places {number % 250 / 10} {number // 250 / 100} m{number}" for number in range(size)
+    )
+    yield "XGROUP CREATE @stream group 0"
+    yield f"XREADGROUP GROUP group first COUNT {size // 3} STREAMS @stream >"
+    yield "XREADGROUP GROUP group last STREAMS @stream >"
+
+
+def values_for(size: int) -> dict[str, object]:
+    """The values of the `$names` in the cases that depend only on the size."""
+    return {
+        "size": size,
+        "mid": size // 2,
+        "last": size - 1,
+        "many": size // 10,
+        "padding": _PADDING,
+        "kilobyte": _PADDING * 5,
+        "slot": key_slot(TAG.encode()),
+        "sha": sha1(b"return(1)").hexdigest(),
+    }
+
+
 class RefusedError(Exception):
     """The server has replied with an error."""
 
@@ -142,16 +171,7 @@ class Population(ExitStack):
         self._size = size
         self._counter = itertools.count(size + 1)
         self._listeners: list[Link] = []
-        self._values: dict[str, object] = {
-            "size": size,
-            "mid": size // 2,
-            "last": size - 1,
-            "many": size // 10,
-            "padding": _PADDING,
-            "kilobyte": _PADDING * 5,
-            "slot": key_slot(TAG.encode()),
-            "sha": sha1(b"return(1)").hexdigest(),
-        }
+        self._values = values_for(size)
 
     def __enter__(self) -> Population:
         try:
@@ -171,7 +191,7 @@ class Population(ExitStack):
 
     def _fill(self) -> None:
         # Errors are ignored, since each version lacks some of the commands.
-        requests = (tagged(line).split(" ") for line in self._data())
+        requests = (tagged(line).split(" ") for line in data_lines(self._size))
         while batch := list(itertools.islice(requests, _BATCH)):
             self._link.run(batch)
         (limit,) = self._link.run([["CONFIG", "GET", "maxmemory"]])[-1].values()
@@ -186,20 +206,6 @@ class Population(ExitStack):
         for setting in self._settings:
             self._listeners.append(self._connect())
             self._listeners[-1].send(Case(setting.listener).requests({}))
-
-    def _data(self) -> Iterator[str]:
-        size = self._size
-        yield from ("SADD @few m1 m2 m3", "XGROUP CREATE @crowd group 0 MKSTREAM")
-        yield from (line.replace("#", str(size)) for line in _FIRST_OF_MODULES)
-        for lines, count in (_FOR_EACH_ELEMENT, size), (_FOR_EACH_TENTH, size // 10):
-            for number in range(1, count + 1):
-                yield from (line.replace("#", str(number)) for line in lines)
-        yield from (
-            f"GEOADD @places {number % 250 / 10} {number // 250 / 100} m{number}" for number in range(size)
-        )
-        yield "XGROUP CREATE @stream group 0"
-        yield f"XREADGROUP GROUP group first COUNT {size // 3} STREAMS @stream >"
-        yield "XREADGROUP GROUP group last STREAMS @stream >"
 
     def commands(self) -> set[str]:
         """The names of the server's commands, such as `get` and `acl|list`."""

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
 from pyredis_cluster.deployment.data.clearing import clear, was_used
+from pyredis_cluster.deployment.data.lasting import LastingState
 from pyredis_cluster.deployment.data.snapshot import Data, put_back, take
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
@@ -27,6 +28,8 @@ _T = TypeVar("_T")
 _Args = TypeVarTuple("_Args")
 
 _POLL_S = 0.01
+_MOST_TURNS = 10_000
+_QUIET_TURNS = 3
 
 
 class Member(Protocol):
@@ -70,6 +73,7 @@ class LocalNode(ABC):
         self._latest: Server | None = None
         """The server, also after `kill` and `stop`."""
         self._cleared: Server | None = None
+        self._lasting_state: LastingState | None = None
         self._is_prepared = False
         self._is_expected = True
         """Whether the node is about to start."""
@@ -88,6 +92,9 @@ class LocalNode(ABC):
     @abstractmethod
     def _delete_files(self, *, only_snapshot: bool) -> None:
         """Delete the RDB file of the running server, or all files of the one that has ended."""
+
+    def _rewind_random(self) -> None:  # noqa: B027
+        """If the node has a seed, let its random numbers begin again."""
 
     def _require_own_files(self) -> None:  # noqa: B027
         """Raise RuntimeError if the files are not ours to delete."""
@@ -338,10 +345,37 @@ class LocalNode(ABC):
         server is down.
         """
         self.end_faults()
-        if not self.server.config.is_sentinel:
-            clear(self.server, self._settings)
+        clear(self.server, self._settings)
+        self._rewind_random()
+        # New nodes can have the file of their first full sync. It stays, unless it was overwritten.
+        if self._lasting_state is None or self._lasting_state.has_saved(self.server):
             self._delete_files(only_snapshot=True)
-            self._cleared = self.server
+        self._cleared = self.server
+
+
+def mark_as_new(node: LocalNode) -> None:
+    """Remember the state of a running node as the one to which a reset returns."""
+    node._lasting_state = LastingState(node.server)
+    node._rewind_random()
+
+
+async def prepare_clearing(node: LocalNode) -> bool:
+    """End the faults of a running node, and let it run the requests that have waited.
+
+    Returns False if it has changed in a way that only a start without files can undo.
+    """
+    server = node.server
+    node.end_faults()
+    for _ in range(_MOST_TURNS):
+        if server.freezer.turns.is_idle or server.is_frozen:
+            break
+        for _ in range(_QUIET_TURNS):  # for more data from the kernel
+            await asyncio.sleep(0)
+    try:
+        node._require_own_files()
+    except StateError:
+        return True
+    return node._lasting_state is not None and node._lasting_state.is_that_of(server)
 
 
 def needs_clearing(node: LocalNode) -> bool:

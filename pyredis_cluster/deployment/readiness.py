@@ -75,7 +75,7 @@ def state_of(node: LocalNode) -> State:
     )
     if server.sentinel is not None:
         state.watched = list(map(_watched, server.sentinel.core.state.masters.values()))
-        state.is_changed = server.sentinel.core.state.current_epoch > 0
+        state.is_changed |= server.sentinel.core.state.current_epoch > 0
     elif server.cluster is not None:
         _add_cluster(state, node)
     return state

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import NoReturn
 
 from pyredis_cluster.execution.declarations.command import (
+    ADMIN,
     ASKING,
     MAY_REPLICATE,
     NO_MULTI,
@@ -192,6 +193,8 @@ class CommandTable:
         """Maps the lower-case names that clients use to the original ones."""
         self._made: dict[bytes, Entry] = {}
         self._used: list[Entry] = []
+        self._administrative: dict[str, Entry] = {}
+        self._called_earlier: set[str] = set()
         self._tracks_latency = True
         self.fast: dict[bytes, Entry] = {}
         self.described: dict[int, Raw] = {}
@@ -204,6 +207,13 @@ class CommandTable:
             for each in (entry, *entry.subcommands.values()):
                 each.track_latency(on=self._tracks_latency)
                 self._used.append(each)
+            # Before 7.0, a subcommand has no name of its own.
+            named = {b"%b|%b" % (name, word): each for word, each in entry.subcommands.items()} or {
+                name: entry
+            }
+            self._administrative |= {
+                key.decode(): each for key, each in named.items() if ADMIN in each.command.flags
+            }
         return entry
 
     def named(self, name: bytes) -> Entry | None:
@@ -305,8 +315,14 @@ class CommandTable:
         for entry in self._used:
             entry.track_latency(on=on)
 
+    def called_administrative(self) -> set[str]:
+        """The names of the administrative commands that have run, also before `reset_statistics`."""
+        called = [name for name, entry in self._administrative.items() if entry.calls or entry.elapsed_ns]
+        return self._called_earlier.union(called)
+
     def reset_statistics(self) -> None:
         """Set the counts of all commands to zero."""
+        self._called_earlier = self.called_administrative()
         for entry in self._used:
             # A blocked command has a time, but does not count as a call yet.
             if entry.calls or entry.elapsed_ns or entry.rejected_calls or entry.failed_calls:

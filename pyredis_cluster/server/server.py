@@ -121,6 +121,8 @@ class Server:
             lambda: config.integer("rdb-key-save-delay"),
             lambda: self.state.statistics.reads_processed,
         )
+        self.background_job_count = 0
+        """Unlike the statistics, this is never reset."""
         self.background.on_start.append(self._count_background_job)
         config.on_change("rdb-key-save-delay", self.background.delay_changed)
         self.loading = Loading(self)
@@ -169,6 +171,11 @@ class Server:
     def is_frozen(self) -> bool:
         """Whether the server is frozen, so that it neither reads nor sends anything."""
         return self.freezer.is_frozen
+
+    @property
+    def has_dropped_packets(self) -> bool:
+        """Whether a fault has put any connection into a black hole since the start."""
+        return self._faulty_network is not None and self._faulty_network.has_dropped_packets
 
     def drop_connections(self, wire: str) -> int:
         """Close all connections of kind `wire`, such as `bus`. Return their number.
@@ -228,6 +235,7 @@ class Server:
 
     def _count_background_job(self) -> None:
         self.state.statistics.background_jobs += 1
+        self.background_job_count += 1
 
     def _start_as_sentinel(self) -> None:
         """Open the sockets and start to monitor; a sentinel has no data to load. Raises StartError."""

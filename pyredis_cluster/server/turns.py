@@ -23,6 +23,11 @@ class Turns:
         self.is_behind = False
         """Whether all new input must join the queue: from `pause` until the queue has been worked off."""
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether no input waits."""
+        return not (self.is_behind or self._queue)
+
     def add(self, callback: Callable[[], None]) -> None:
         """Queue a callback. One that is already queued keeps its place."""
         if callback not in self._newcomers:

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 _FAIL_OVER_S = 60.0
+_IN_STEPS = ("add", "fail_over", "migrate", "remove", "replace")
+"""The operations whose later steps would change the nodes after a reset."""
 
 
 class Operations:
@@ -32,7 +34,8 @@ class Operations:
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
         """Carry out an operation. Raises CommandError; any other exception is a bug."""
         try:
-            return await getattr(self, f"_{operation}")(*arguments)
+            work = getattr(self, f"_{operation}")(*arguments)
+            return await (self._deployment.until_reset(work) if operation in _IN_STEPS else work)
         except StartError as error:
             raise CommandError(
                 f"ERR a node cannot be started: {' '.join(str(error).split()) or 'see its log'}"

@@ -21,7 +21,9 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
             if config.value(name) != value:
                 config.put(name, value)
     state.users.restore()
-    _delete_data(server)
+    if not config.is_sentinel:
+        _delete_data(server)
+    server.persistence.changes_are_saved()
     _forget_history(state)
 
 
@@ -61,6 +63,7 @@ def _forget_history(state: ServerState) -> None:
     state.acl_log.entries.clear()
     state.reset_statistics()
     state.slowlog.clear()
+    state.peak_memory = 0
     state.latency.reset()
     if state.maintenance is not None:
         state.maintenance.forget_history()

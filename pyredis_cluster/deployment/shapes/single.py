@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Final, Generic
 
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
 from pyredis_cluster.deployment.endpoint import Endpoint
-from pyredis_cluster.deployment.node import LocalNode, needs_clearing
+from pyredis_cluster.deployment.node import LocalNode, mark_as_new, needs_clearing, prepare_clearing
 from pyredis_cluster.deployment.partitions import cut
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import (
@@ -20,7 +20,7 @@ from pyredis_cluster.deployment.readiness import (
     states_of,
 )
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.server.errors import StartError, UnsupportedError
+from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.replacement import Schedule
@@ -44,6 +44,8 @@ class Deployment(Generic[MemberT]):
         self.on_end: list[Callable[[], object]] = []
         """The functions that `end` calls."""
         self._first_nodes = list(nodes)
+        self._operations: dict[asyncio.Task[Any], bool] = {}
+        """The tasks in `until_reset`, and whether a reset has cancelled them."""
 
     def end(self) -> None:
         """Called by the owner when it ends the nodes."""
@@ -69,6 +71,7 @@ class Deployment(Generic[MemberT]):
     async def start(self) -> None:
         """Start all nodes, and wait until they serve clients. Raises StartError."""
         await self._start_all(self._launch, forget=False)
+        await self._each(self.running, mark_as_new)
 
     async def _start_all(self, launch: Callable[[], Any], *, forget: bool) -> None:
         async def start() -> None:
@@ -148,6 +151,24 @@ class Deployment(Generic[MemberT]):
         """Hold back all data between two groups of nodes, or only from `some` to `others`."""
         await cut(some, others, one_way=one_way)
 
+    async def until_reset(self, operation: Awaitable[object]) -> object:
+        """Await an operation on the nodes. If a reset comes first, cancel it, and raise RuntimeError."""
+        if (task := asyncio.current_task()) is None:
+            return await operation
+        self._operations[task] = False
+        try:
+            return await operation
+        except asyncio.CancelledError:
+            if self._operations[task] and not task.uncancel():
+                raise StateError("the nodes were reset before the operation had finished") from None
+            raise
+        finally:
+            del self._operations[task]
+
+    async def _cancel_operations(self) -> None:
+        self._operations |= {task: task.cancel() for task in self._operations}
+        await until(lambda: not any(self._operations.values()), self.place.start_limit_s, "FAULT has ended")
+
     async def reset(self) -> None:
         """Return to the state after the start. Raises StartError.
 
@@ -155,8 +176,10 @@ class Deployment(Generic[MemberT]):
         """
         self._require_own("are not reset, because that would delete the data that it keeps")
         if not await self.clear():
+            await self._cancel_operations()
             await self._take_nodes(self._first_nodes)
             await self._start_all(self._launch_as_at_first, forget=True)
+            await self._each(self.running, mark_as_new)
             self.place.timeline.begin()
 
     async def _launch_as_at_first(self) -> None:
@@ -167,9 +190,10 @@ class Deployment(Generic[MemberT]):
     async def clear(self) -> bool:
         """Heal the nodes, and empty them if that makes them as they were at first. Returns whether it did.
 
-        For one server in this process, this never waits.
+        For one server in this process, this only waits if it is paused, has faults, or has input left.
         """
-        await self.heal()
+        if self._operations or not all(await self._each(self.running, prepare_clearing)):
+            return False
         movable = self.place.movable
         if self.nodes != self._first_nodes or (movable is not None and movable.was_moved):
             return False

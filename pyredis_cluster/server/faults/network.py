@@ -96,6 +96,7 @@ class FaultyNetwork(Network):
         self._listeners: list[socket.socket] = []
         self._faults: list[WireFault] = []
         self._changed = asyncio.Event()
+        self.has_dropped_packets = False
 
     def on(self, wire: str) -> Network:
         if wire not in self._wires:
@@ -111,6 +112,7 @@ class FaultyNetwork(Network):
     def begin(self, fault: WireFault) -> None:
         """Activate a fault."""
         self._faults.append(fault)
+        self.has_dropped_packets |= fault.trouble.drops_packets
         self._update()
 
     def end(self, fault: WireFault) -> None:

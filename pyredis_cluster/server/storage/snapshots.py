@@ -55,6 +55,8 @@ class Snapshots(interface.Snapshots):
         self._saved_dirty = state.keyspace.dirty
         self.on_history: Callable[[ReplicationNote], None] | None = None
         """Called at start with the replication id and offset in the loaded file, if it has them."""
+        self.save_count = 0
+        """How often this server has written its RDB file."""
         self._last_try_s = 0
         self._files_made = 0
         self._file: RdbFile | None = None
@@ -316,6 +318,7 @@ class Snapshots(interface.Snapshots):
             self._judge_writes()
 
     def _succeeded(self) -> None:
+        self.save_count += 1
         self.last_save_s = self._now_s()
         self.last_save_ok = True
         self._server.state.statistics.rdb_consecutive_failures = 0

@@ -138,8 +138,8 @@ class Hosted(ABC, Generic[_NodeT]):
     async def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles and slots, without data and faults.
 
-        This takes milliseconds and keeps client connections open. All nodes restart instead if roles or slots
-        have changed, time was moved, or CLIENT PAUSE is active. Raises StartError or TimeoutError on failure.
+        This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
+        most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
         """
         await self.deployment.reset()
 

@@ -65,6 +65,7 @@ class Surroundings:
         self.checked_profile: Profile | None = None
         """The service for which a check was running at their start. They have its commands, too."""
         self.random = random.Random(seed)
+        self.is_seeded = seed is not None
         self.servers: list[RunningServer] = []
         """The servers that were started. Stopped servers may have been removed from the list."""
         self.programs: Programs | None = None
@@ -163,6 +164,7 @@ class Node(LocalNode):
             self._disk = SimulatedDisk(surroundings.loop, sync_s=0)
         self._directory = directory or os.getcwd()
         self._log_file: FileWriter | None = None
+        self._first_random: tuple[Any, ...] = ()
 
     @property
     def url(self) -> str:
@@ -260,6 +262,12 @@ class Node(LocalNode):
                 self._disk.remove(path)
         else:
             self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
+
+    def _rewind_random(self) -> None:
+        source = self.server.state.random
+        if self.surroundings.is_seeded and isinstance(source, random.Random):
+            self._first_random = self._first_random or source.getstate()
+            source.setstate(self._first_random)
 
     def _require_own_files(self) -> None:
         if not isinstance(self._disk, SimulatedDisk):

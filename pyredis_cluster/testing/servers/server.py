@@ -111,7 +111,9 @@ class Server(Hosted[ServerNode]):
 
     def reset_at_once(self) -> bool:
         """Do what `reset` does if that needs no waiting. Returns whether it was done."""
-        return at_once(self.deployment.clear())
+        node = self.nodes[0]
+        is_calm = node.is_up and node.server.freezer.turns.is_idle and not node.faults.active
+        return is_calm and at_once(self.deployment.clear())
 
     async def __aenter__(self) -> ServerNode:
         await self.start()

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator
 
 import pytest
 
 from pyredis_cluster import Server
 from pyredis_cluster.testing.fixtures.pool import Pool
+from tests.support.wire import RawClient, encode
 
 
 class Servers:
@@ -97,3 +99,29 @@ def test_large_groups_leave_room_for_the_next(pool: Pool) -> None:
     assert [each.done[-1] for each in lent] == ["stop", "stop", "stop", "start"]
     with pool.lend(group, {"size": 1}):
         assert lent[-1].done[-1] == "stop"
+
+
+@pytest.mark.slow
+def test_servers_with_kept_data_are_not_pushed_out() -> None:
+    with contextlib.closing(Pool(keeps_data=True)) as pool:
+        lent = []
+        for seed in range(7):
+            with pool.lend(Server, {"seed": seed}) as server:
+                lent.append(server.nodes[0])
+                if not seed:
+                    pool.thread.call(lent[0].run, "SET", "key", "kept")
+        assert not lent[1].is_up
+        with pool.lend(Server, {"seed": 0}) as server:
+            assert pool.thread.call(server.nodes[0].run, "GET", "key") == b"kept"
+    assert not lent[0].is_up
+
+
+def test_requests_that_wait_for_a_paused_server_do_not_reach_the_next_test(pool: Pool) -> None:
+    with pool.lend(Server, {}) as server:
+        node = server.nodes[0]
+        pool.thread.call(node.pause)
+        client = RawClient(node.port)
+        client.send_bytes(encode(["SET", "key", "late"]) * 1500)
+    with client, pool.lend(Server, {}):
+        assert {client.read() for _ in range(1500)} == {b"+OK\r\n"}
+        assert client.call("DBSIZE") == b":0\r\n"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import socket
 import subprocess
 import sys
 
@@ -88,6 +89,38 @@ async def test_a_reset_ends_a_client_pause(role):
         node.run("CLIENT", "PAUSE", 600_000)
         await cluster.reset()
         assert node.run("DBSIZE") == 0
+
+
+@pytest.mark.parametrize("change", ["PING", "SAVE"])
+async def test_a_reset_repeats_the_random_choices_of_a_seed(change):
+    async with Server(seed=1) as server:
+        picks = []
+        for _ in range(2):
+            server.run("SADD", "set", *range(100))
+            picks.append(server.run("SRANDMEMBER", "set", -10))
+            server.run(change)
+            await server.reset()
+        assert picks[0] == picks[1]
+
+
+@pytest.mark.parametrize("version", ["6.2", "7.2"])
+async def test_usual_administrative_commands_cause_no_restart(version):
+    async with Server(redis_version=version) as server, server.client(protocol=2) as client:
+        for request in ("CONFIG GET hz", "CONFIG SET hz 20", "CLIENT LIST", "SLOWLOG LEN", "ACL LIST"):
+            await client.execute_command(*request.split())
+        before = server.server
+        await server.reset()
+        assert server.server is before
+
+
+@pytest.mark.slow
+def test_a_server_in_a_slow_script_is_reset():
+    with Server() as server, socket.create_connection((server.host, server.port)) as client:
+        server.run("CONFIG", "SET", "busy-reply-threshold", 1)
+        client.sendall(b'PING\r\nEVAL "while true do end" 0\r\n')
+        assert client.recv(100) == b"+PONG\r\n"
+        server.reset()
+        assert server.run("DBSIZE") == 0
 
 
 @pytest.mark.slow

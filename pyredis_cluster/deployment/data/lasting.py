@@ -1,0 +1,79 @@
+"""The state of a server that `clearing` cannot undo. If it has changed, a reset starts new servers.
+
+Every administrative command counts as such a change, unless it is listed here.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.server import Server
+
+_READ_ONLY: Final = """
+    acl|dryrun acl|getuser acl|list acl|users client|list config|get module|list pfselftest
+    cluster|count-failure-reports cluster|getslotmigrations cluster|replicas cluster|slaves
+    sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|info-cache sentinel|master sentinel|masters
+    sentinel|myid sentinel|pending-scripts sentinel|replicas sentinel|sentinels sentinel|slaves
+    sentinel|get-primary-addr-by-name sentinel|primaries sentinel|primary
+"""
+_ON_CONNECTIONS: Final = "client|kill client|no-evict client|unblock monitor psync replconf"
+_CLEARED: Final = """
+    acl|deluser acl|log acl|setuser config|resetstat config|set commandlog hotkeys latency slowlog
+"""
+_SHOWN_IN_STATE: Final = "client|pause client|unpause fault sentinel|is-master-down-by-addr"
+"""If one of these has a lasting effect, `_values_of` or the roles show it."""
+_HARMLESS: Final = frozenset(f"{_READ_ONLY} {_ON_CONNECTIONS} {_CLEARED} {_SHOWN_IN_STATE}".split())
+"""A name without `|` includes all subcommands."""
+_LASTING_DIRECTIVES: Final = re.compile(
+    r"announce|nodename|no-failover|replica-priority|port$|^(bind|dbfilename|dir|save)$"
+)
+"""Other nodes remember the values of these directives, or they lead to other files."""
+
+
+class LastingState:
+    """The lasting state of a new server."""
+
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._values = _values_of(server)
+        self._has_changed = False
+        self._save_count = server.persistence.save_count
+        for name in filter(_LASTING_DIRECTIVES.search, server.config.values):
+            server.config.on_change(name, self._directive_changed)
+
+    def _directive_changed(self) -> None:
+        self._has_changed = True
+
+    def has_saved(self, server: Server) -> bool:
+        """Whether `server` may have written its RDB file since it was new."""
+        return server is not self._server or server.persistence.save_count != self._save_count
+
+    def is_that_of(self, server: Server) -> bool:
+        """Whether `server` is the same one, and clearing would make it like a new one."""
+        return server is self._server and not self._has_changed and _values_of(server) == self._values
+
+
+def _values_of(server: Server) -> list[object]:
+    called = server.state.table.called_administrative()
+    found: list[object] = [
+        {name for name in called - _HARMLESS if name.partition("|")[0] not in _HARMLESS},
+        server.background_job_count,  # Snapshots and rewrites leave files, or a backlog.
+        server.has_dropped_packets,  # The kernel may still retransmit old requests.
+        server.is_frozen or server.freezer.holds_background,
+        server.migrations is not None,  # MIGRATE caches its connections.
+    ]
+    if server.cluster is not None:
+        cluster = server.cluster.core.state
+        found += (
+            cluster.current_epoch,
+            any(each.is_suspected or each.is_failed for each in cluster.nodes.values()),
+        )
+    if server.sentinel is not None:
+        sentinel = server.sentinel.core.state
+        found += (
+            sentinel.tilt_count,
+            [(len(each.replicas), len(each.sentinels)) for each in sentinel.masters.values()],
+        )
+    return found
