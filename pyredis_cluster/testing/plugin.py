@@ -229,14 +229,14 @@ def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: s
             pytest.fail(reason, pytrace=False)
         servers.surroundings.log.clear()
         vars(request.node).setdefault(_LENT, []).append((servers, pool.thread))
-        lending.callback(_end_test, servers, pool, threading.enumerate())
+        lending.callback(_end_test, servers, pool, request.node.nodeid, threading.enumerate())
         yield servers
 
 
-def _end_test(servers: Any, pool: Pool, earlier_threads: list[threading.Thread]) -> None:
+def _end_test(servers: Any, pool: Pool, test: str, earlier_threads: list[threading.Thread]) -> None:
     from pyredis_cluster.testing.clients.leftovers import detach
 
-    addresses = servers.surroundings.clients.end_test(earlier_threads)
+    addresses = servers.surroundings.clients.end_test(test, earlier_threads)
     if addresses and not pool.thread.has_inherited(servers):
         pool.thread.call(detach, servers.surroundings.servers, addresses)
 

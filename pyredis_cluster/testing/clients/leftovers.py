@@ -21,7 +21,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _LOCKED_OUT = "_pyredis_cluster_locked_out"
-_ENTRY_POINTS = ("_execute_command", "get_redis_connection", "get_connection", "_connect")
+_ENTRY_POINTS = (
+    "_execute_command",
+    "get_redis_connection",
+    "get_connection",
+    "_connect",
+    "send_packed_command",
+)
 """The methods of redis-py's clients, pools and connections through which a request reaches a server."""
 
 
@@ -43,6 +49,15 @@ def busy_connections(client: Any) -> list[Any]:
     return busy
 
 
+def tasks_beside(client: Any) -> set[asyncio.Task[Any]]:
+    """The unfinished tasks of the event loops in which an asynchronous client has connections."""
+    connections = busy_connections(client)
+    for pool in pools_of(client):
+        connections += getattr(pool, "_available_connections", None) or getattr(pool, "_free", ())
+    loops = {writer._loop for each in connections if (writer := getattr(each, "_writer", None))}
+    return {task for loop in loops for task in asyncio.all_tasks(loop)}
+
+
 def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
     """The addresses of both ends of each open connection, as CLIENT LIST shows them."""
     for connection in connections:
@@ -53,18 +68,20 @@ def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
                 yield format_address(own), format_address(sock.getpeername())
 
 
-def lock_out(client: Any, workers: Iterable[object]) -> None:
-    """From now on, let `client` raise RuntimeError in these threads and tasks."""
+def lock_out(client: Any, workers: Iterable[object], test: str) -> None:
+    """From now on, let `client` raise RuntimeError in these threads and tasks, which `test` has left."""
     is_guarded = _LOCKED_OUT in vars(client)
-    locked_out = vars(client).setdefault(_LOCKED_OUT, weakref.WeakSet())
-    locked_out.update(workers)
+    locked_out = vars(client).setdefault(_LOCKED_OUT, weakref.WeakKeyDictionary())
+    for worker in workers:
+        locked_out.setdefault(worker, test)
     if is_guarded:
         return
 
     def guarded(method: Callable[..., Any]) -> Callable[..., Any]:
         def call(*arguments: Any, **options: Any) -> Any:
-            if threading.current_thread() in locked_out or _current_task() in locked_out:
-                raise StateError("the test that started this worker has ended: stop the worker in that test")
+            for worker in (threading.current_thread(), _current_task()):
+                if worker in locked_out:
+                    raise StateError(f"{locked_out[worker]} has ended without stopping this worker")
             return method(*arguments, **options)
 
         return call

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import threading
 import weakref
@@ -10,7 +9,13 @@ from collections import deque
 from collections.abc import Collection
 from typing import Any, TypeVar
 
-from pyredis_cluster.testing.clients.leftovers import addresses_of, busy_connections, lock_out, pools_of
+from pyredis_cluster.testing.clients.leftovers import (
+    addresses_of,
+    busy_connections,
+    lock_out,
+    pools_of,
+    tasks_beside,
+)
 
 _T = TypeVar("_T")
 
@@ -39,23 +44,18 @@ class OpenClients:
                     pool.disconnect(inuse_connections=False)
         self._kept.clear()
 
-    def end_test(self, earlier: Collection[threading.Thread]) -> set[tuple[str, str]]:
+    def end_test(self, test: str, earlier: Collection[threading.Thread]) -> set[tuple[str, str]]:
         """Lock out the workers of a test that has ended. Returns the addresses of the connections in use.
 
-        Workers are the threads that did not run `earlier`. If a client is in use, they are all other threads,
-        or all tasks of its event loop.
+        Workers are unfinished tasks, and threads that did not run `earlier`. If a client is in use, all other
+        threads count.
         """
         others = set(threading.enumerate()) - {threading.current_thread()}
         addresses: set[tuple[str, str]] = set()
         for client in list(self._clients):
-            busy = busy_connections(client)
-            addresses.update(addresses_of(busy))
-            if workers := (others | _tasks_of(busy) if busy else others.difference(earlier)):
-                lock_out(client, workers)
+            threads = others if busy_connections(client) else others.difference(earlier)
+            if workers := threads | tasks_beside(client):
+                lock_out(client, workers, test)
+            addresses.update(addresses_of(busy_connections(client)))  # only now, as workers may reconnect
         self.disconnect()
         return addresses
-
-
-def _tasks_of(connections: list[Any]) -> set[asyncio.Task[Any]]:
-    loops = {each._writer._loop for each in connections if getattr(each, "_writer", None)}
-    return {task for loop in loops for task in asyncio.all_tasks(loop)}

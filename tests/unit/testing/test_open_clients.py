@@ -70,7 +70,7 @@ def start(work):
         try:
             outcomes.put(work())
         except Exception as error:
-            outcomes.put(str(error))
+            outcomes.put(str(error).rpartition("::")[2])
 
     threading.Thread(target=run, daemon=True).start()
 
@@ -80,7 +80,7 @@ def holder(servers):
 def wait_for(servers, text):
     assert any(text in holder(servers).run("INFO", "clients") for _ in range(100_000))
 """
-LOCKED_OUT = "the test that started this worker has ended: stop the worker in that test"
+LOCKED_OUT = "test_first has ended without stopping this worker"
 
 
 @pytest.mark.parametrize("fixture", ["redis_server", "redis_cluster", "redis_sentinel"])
@@ -115,16 +115,26 @@ def test_second({fixture}):
 @pytest.mark.parametrize("fixture", ["async_redis_server", "async_redis_cluster"])
 def test_a_task_that_is_left_behind_takes_nothing(pytester: pytest.Pytester, fixture: str) -> None:
     tests = f"""
-async def work(client):
-    while not await client.blpop("jobs", 600):
-        pass
+loop = asyncio.new_event_loop()
+tasks = []
+
+async def work(client, request):
+    while not await client.execute_command(*request.split()):
+        await asyncio.to_thread(go_on.wait)
 
 def test_first({fixture}):
-    start(lambda: asyncio.run(work({fixture}.client())))
-    wait_for({fixture}, b"blocked_clients:1")
+    tasks.extend(loop.create_task(work({fixture}.client(), each)) for each in ("LPOP jobs", "BLPOP jobs 600"))
+    for _ in range(3000):
+        loop.run_until_complete(asyncio.wait(tasks, timeout=0.01))
+        clients = holder({fixture}).run("CLIENT", "LIST")
+        if b"cmd=lpop" in clients and b"flags=b" in clients:
+            break
 
 def test_second({fixture}):
-    assert outcomes.get(timeout=30) == {LOCKED_OUT!r}
+    holder({fixture}).run("RPUSH", "jobs", "mine")
+    go_on.set()
+    loop.run_until_complete(asyncio.wait(tasks, timeout=30))
+    assert all(str(task.exception()).endswith({LOCKED_OUT!r}) for task in tasks)
 """
     pytester.makepyfile(WORKERS + tests)
     pytester.runpytest_subprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
