@@ -370,7 +370,7 @@ async def prepare_clearing(node: LocalNode) -> bool:
         if server.freezer.turns.is_idle or server.is_frozen:
             break
         for _ in range(_QUIET_TURNS):  # for more data from the kernel
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
     try:
         node._require_own_files()
     except StateError:

@@ -20,7 +20,7 @@ async def until(holds: Callable[[], bool | Awaitable[bool]], limit_s: float, wha
 
     An event loop with virtual time says in `poll_s` how often to look.
     """
-    loop = asyncio.get_running_loop()
+    loop = asyncio.events.get_running_loop()
     virtual_poll_s = getattr(loop, "poll_s", 0)
     now_s = loop.time if virtual_poll_s else real_time.monotonic
     end_s, quick_turns = now_s() + limit_s, 0 if virtual_poll_s else _QUICK_TURNS
@@ -30,7 +30,7 @@ async def until(holds: Callable[[], bool | Awaitable[bool]], limit_s: float, wha
             return
         if quick_turns:
             quick_turns -= 1
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
         elif now_s() > end_s:
             raise TimeoutError(f"not within {limit_s} s: {what}")
         else:  # Leave most of the time to the nodes, even if there are so many that a look takes long.

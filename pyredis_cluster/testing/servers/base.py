@@ -189,7 +189,7 @@ class Hosted(ABC, Generic[_NodeT]):
         """End all servers without saving anything."""
         self._end()
         # Let closed sockets and cancelled tasks finish before the test goes on.
-        await asyncio.sleep(0)
+        await asyncio.tasks.sleep(0)
 
     def __exit__(self, *error: object) -> None:
         try:
