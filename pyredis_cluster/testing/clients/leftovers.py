@@ -53,7 +53,7 @@ def tasks_beside(client: Any) -> set[asyncio.Task[Any]]:
     """The unfinished tasks of the event loops in which an asynchronous client has connections."""
     connections = busy_connections(client)
     for pool in pools_of(client):
-        connections += getattr(pool, "_available_connections", None) or getattr(pool, "_free", ())
+        connections += [*getattr(pool, "_available_connections", ()), *getattr(pool, "_free", ())]
     loops = {writer._loop for each in connections if (writer := getattr(each, "_writer", None))}
     return {task for loop in loops for task in asyncio.all_tasks(loop)}
 
