@@ -452,6 +452,12 @@ class Server:
             self._asking = Asking(self, self.cluster)
         self._asking.ask(node_ids, request, done)
 
+    def close_node_clients(self) -> None:
+        """Close the connections of `ask_nodes`, unless a request is in progress."""
+        if self._asking is not None and self._asking.is_idle:
+            self._asking.release()
+            self._asking = None
+
     def pause_cron(self, on: bool) -> None:
         """Pause the periodic tasks; with `on` false, resume them."""
         self.cron.is_paused = on

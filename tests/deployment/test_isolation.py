@@ -130,6 +130,7 @@ async def play_and_reset(servers):
 
     async def reset(title):
         await servers.reset()
+        await asyncio.sleep(0.01)  # until the nodes have seen the end of closed connections
         now = await picture(nodes)
         if changed := {
             key: (new.get(key), now.get(key)) for key in new | now if new.get(key) != now.get(key)
@@ -158,7 +159,7 @@ async def play_and_reset(servers):
     ):
         if done := await play(node, [case], values):
             accepted |= done
-        await asyncio.sleep(1 if done else 0.01)
+            await asyncio.sleep(1)
         await reset(f"{case.line} on node {nodes.index(node)}")
     return commands, accepted, left
 

@@ -23,6 +23,7 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
     state.users.restore()
     if not config.is_sentinel:
         _delete_data(server)
+    server.close_node_clients()
     server.persistence.changes_are_saved()
     _forget_history(state)
 

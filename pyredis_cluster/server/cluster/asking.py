@@ -46,8 +46,13 @@ class Asking:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether no request is in progress."""
+        return not self._tasks
+
     def release(self) -> None:
-        """Give up all requests and close the connections, as the server is shutting down."""
+        """Give up all requests and close the connections."""
         for task in self._tasks:
             task.cancel()
         for link in self._links.values():
