@@ -50,6 +50,8 @@ class Turns:
 
     def gather(self) -> None:
         """Queue the input that has piled up in the kernel. The loop reports data and its end in two turns."""
+        if self.is_behind:  # An overloaded server stalls in every turn, and must still serve its clients.
+            return
         self.pause()
         self._loop.call_soon(self._loop.call_soon, self.resume)
 

@@ -13,6 +13,7 @@ import pytest
 
 from pyredis_cluster import Cluster
 from pyredis_cluster.server.tls.certificates import create_certificates
+from pyredis_cluster.server.turns import Turns
 from tests.support import virtual
 from tests.support.inloop import peer, serving, until
 from tests.support.ports import free_port
@@ -90,6 +91,15 @@ async def test_a_client_that_left_in_a_pause_is_gone_before_a_new_one_is_read(is
                     await asyncio.sleep(0)
                 server.thaw()
             assert await asyncio.to_thread(new.recv, 100) == b":0\r\n"
+
+
+async def test_a_stall_in_every_turn_does_not_starve_the_input():
+    turns, served = Turns(asyncio.get_running_loop()), asyncio.Event()
+    turns.add(served.set)
+    for _ in range(5):
+        turns.gather()
+        await asyncio.sleep(0)
+    assert served.is_set()
 
 
 def test_requests_run_in_the_order_in_which_their_clients_began_to_wait():
