@@ -1,0 +1,1 @@
+"""Runs the bug search on real projects, and compares its findings with labelled ones."""
