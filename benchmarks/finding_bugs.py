@@ -22,8 +22,8 @@ from redis.retry import Retry
 from benchmarks.report import machine
 from benchmarks.side_by_side import runs_option
 from pyredis_cluster import Cluster, SentinelGroup, Server
-from pyredis_cluster.finders.fault_runs.kinds import KINDS
-from pyredis_cluster.finders.fault_runs.points import Point, points_of
+from pyredis_cluster.finders.faults import KINDS
+from pyredis_cluster.finders.plan.sampling import Point, points_of
 from pyredis_cluster.testing.finding.fault_block import injecting
 
 _PYTEST = "-m pytest -q -p no:cacheprovider -p pytest_asyncio.plugin -p pyredis_cluster.testing.plugin"

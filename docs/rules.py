@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from docs.markup import MADE, table
-from pyredis_cluster.finders.bug_search.rules import RULES as SEARCH_RULES
 from pyredis_cluster.finders.cluster_check.rules import RULES as CHECK_RULES
+from pyredis_cluster.finders.judge.rules import RULES as SEARCH_RULES
 
 _ABOUT = """\
 Every finding of the [bug search and the checks](../tasks/choosing-a-tool.md) names one of these rules.

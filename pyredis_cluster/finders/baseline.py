@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.deployment.events.request_texts import counted
-from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS
+from pyredis_cluster.finders.faults import ALL_KINDS
 from pyredis_cluster.finders.project import PROJECT
 
 _HEAD: Final = "# Known findings of pyredis-cluster: a rule and a function."

@@ -12,7 +12,7 @@ import pytest
 
 from pyredis_cluster import ClusterCheck, SentinelGroup, try_faults
 from pyredis_cluster.finders.cluster_check.rules import RULES
-from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS
+from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
 from tests.deployment.test_profiles import REFUSED
 from tests.planted import Planted, caches, connections, kept_by, limiters, locks, payments, queues
 

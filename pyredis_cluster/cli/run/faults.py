@@ -10,8 +10,8 @@ from pathlib import Path
 from pyredis_cluster.cli.run.runner import InterruptedRunError, Runner
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.finders.fault_runs.campaign import Campaign, Choice, condition_of
-from pyredis_cluster.finders.fault_runs.points import Point
+from pyredis_cluster.finders.plan.sampling import Point
+from pyredis_cluster.finders.strict import Campaign, Choice, condition_of
 from pyredis_cluster.server import real_time
 
 

@@ -17,12 +17,12 @@ import click
 
 from pyredis_cluster.cli.run.suite import Suite, copies_of
 from pyredis_cluster.cli.up.shape import UpError
-from pyredis_cluster.finders.bug_search.last_error import classes_in, last_error, last_exception
 from pyredis_cluster.finders.callers import Locate
-from pyredis_cluster.finders.fault_runs.engine import Trial
-from pyredis_cluster.finders.fault_runs.injector import Injector
-from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict, without_varying
-from pyredis_cluster.finders.fault_runs.points import Point
+from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.plan.sampling import Point
+from pyredis_cluster.finders.record.failures import Failure, Run, Verdict, without_varying
+from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.errors import CommandError
 

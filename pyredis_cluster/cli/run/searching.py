@@ -11,11 +11,11 @@ from typing import Final
 from pyredis_cluster.cli.run.runner import InterruptedRunError, Output, Runner
 from pyredis_cluster.cli.run.suite import Suite, with_callers
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.finders.bug_search.findings import Case
-from pyredis_cluster.finders.bug_search.patience import Patience
-from pyredis_cluster.finders.bug_search.report import Report
-from pyredis_cluster.finders.bug_search.search import Request, Search
-from pyredis_cluster.finders.fault_runs.steps import Test
+from pyredis_cluster.finders.plan.steps import Test
+from pyredis_cluster.finders.plan.time_budget import TimeBudget
+from pyredis_cluster.finders.report.results import Case
+from pyredis_cluster.finders.report.search_report import Report
+from pyredis_cluster.finders.search import Request, Search
 from pyredis_cluster.server import real_time
 
 _LEAST_LIMIT_S: Final = 570.0
@@ -45,7 +45,9 @@ class BugSearch:
             return exit_code
         test, usual = Test("", first, real_time.monotonic() - began_s), output.steady_lines
         limit_s = max(_LEAST_LIMIT_S, 50 * test.duration_s) if self.has_time_limit else math.inf
-        search = Search([test], self.request, Patience(self.request.choice, self.request.stretched(limit_s)))
+        search = Search(
+            [test], self.request, TimeBudget(self.request.choice, self.request.stretched(limit_s))
+        )
 
         async def work(own: Suite, advance: Callable[[], object]) -> None:
             await search.work(lambda trial: self.runner.quietly(own, trial, usual), advance)

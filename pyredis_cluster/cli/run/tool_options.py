@@ -204,10 +204,10 @@ def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     from pyredis_cluster.cli.run.runner import Runner
     from pyredis_cluster.cli.run.searching import BugSearch
     from pyredis_cluster.cli.up.report import complain
-    from pyredis_cluster.finders.bug_search.search import Request, search_kinds
-    from pyredis_cluster.finders.fault_runs.campaign import Choice
-    from pyredis_cluster.finders.fault_runs.kinds import split_kinds
-    from pyredis_cluster.finders.fault_runs.points import parse_point
+    from pyredis_cluster.finders.faults import split_kinds
+    from pyredis_cluster.finders.plan.sampling import parse_point
+    from pyredis_cluster.finders.search import Request, search_kinds
+    from pyredis_cluster.finders.strict import Choice
 
     given = {
         "budget": values["fault_budget"],

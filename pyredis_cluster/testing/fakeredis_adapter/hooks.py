@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 
 import pytest
 
-from pyredis_cluster.finders.bug_search.recovery import EarlierData
+from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.testing.fakeredis_adapter.importer import Importer
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, Servers
 from pyredis_cluster.testing.fixtures.ini import options_of
@@ -28,7 +28,7 @@ class AdapterHooks:
             self._servers = FakeServer._servers = Servers(options_of(config, "redis_server", {}))
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
-        self._first_data: dict[str, WeakKeyDictionary[FakeServer, EarlierData]] = {}
+        self._first_data: dict[str, WeakKeyDictionary[FakeServer, Checkpoint]] = {}
         importer = Importer()
         sys.meta_path.insert(0, importer)
         config.add_cleanup(importer.remove)
@@ -43,7 +43,7 @@ class AdapterHooks:
         self._servers.stop_unused()
         if (first_data := self._first_data.get(request.node.nodeid)) is not None:
             for data in list(first_data.values()):
-                SHARED.call(data.put_back)
+                SHARED.call(data.restore)
         elif request.config.pluginmanager.has_plugin("redis_fault_attempts"):
             self._record(request.node.nodeid)
         yield
@@ -53,7 +53,7 @@ class AdapterHooks:
         first_data = self._first_data[test] = WeakKeyDictionary()
 
         def record(fake: FakeServer) -> None:
-            first_data[fake] = SHARED.call(EarlierData, fake._server.deployment)
+            first_data[fake] = SHARED.call(Checkpoint, fake._server.deployment)
 
         self._servers.on_start = record
         for fake in self._servers.in_use():

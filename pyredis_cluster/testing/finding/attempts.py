@@ -12,12 +12,12 @@ from typing import Any, Final
 import pytest
 from _pytest.runner import runtestprotocol
 
-from pyredis_cluster.finders.fault_runs.campaign import Choice
-from pyredis_cluster.finders.fault_runs.injector import Injector
-from pyredis_cluster.finders.fault_runs.outcomes import Run
-from pyredis_cluster.finders.fault_runs.points import Point
+from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.plan.sampling import Point
+from pyredis_cluster.finders.record.failures import Run
+from pyredis_cluster.finders.strict import Choice
+from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
 from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place
-from pyredis_cluster.testing.finding.offspring import OffspringHooks
 from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, ended_after
 
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
@@ -45,7 +45,7 @@ class Attempt:
         self.run = Run(self.point)
 
 
-class Attempts(OffspringHooks):
+class Attempts(ChildProcessHooks):
     """The plugin that puts the fault and the time limit around the phases of a test."""
 
     def __init__(self) -> None:

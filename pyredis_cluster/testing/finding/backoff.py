@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyredis_cluster.finders.fault_runs.injector import Injector
+from pyredis_cluster.finders.inject.injector import Injector
 
 
 @contextlib.contextmanager

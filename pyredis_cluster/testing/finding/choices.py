@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.fault_runs.campaign import Choice
-from pyredis_cluster.finders.fault_runs.kinds import CALL_KINDS, split_kinds
-from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors
-from pyredis_cluster.finders.fault_runs.points import Point, parse_point
+from pyredis_cluster.finders.faults import CALL_KINDS, split_kinds
 from pyredis_cluster.finders.names import NAMES
+from pyredis_cluster.finders.plan.sampling import Point, parse_point
 from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.finders.record.failures import AllowedErrors
+from pyredis_cluster.finders.strict import Choice
 from pyredis_cluster.testing.finding.options import is_search
 from pyredis_cluster.testing.fixtures.ini_values import configured_path, option_path, text_of
 

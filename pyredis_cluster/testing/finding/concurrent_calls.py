@@ -10,14 +10,14 @@ from typing import Any, Final
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.fault_runs.calls import Call
-from pyredis_cluster.finders.fault_runs.outcomes import Run
-from pyredis_cluster.finders.fault_runs.points import Point
-from pyredis_cluster.finders.fault_runs.tracer import Tracer
-from pyredis_cluster.finders.races.gates import GATE
-from pyredis_cluster.finders.races.invocations import invocation_of, rewinder_of
-from pyredis_cluster.finders.races.pairs import NOT_SERIAL, NotSerialError, find_race
-from pyredis_cluster.finders.races.texts import report_of
+from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of
+from pyredis_cluster.finders.judge.races import NOT_SERIAL, NotSerialError, find_race
+from pyredis_cluster.finders.plan.sampling import Point
+from pyredis_cluster.finders.record.client_hooks import GATE
+from pyredis_cluster.finders.record.failures import Run
+from pyredis_cluster.finders.record.runs import Call
+from pyredis_cluster.finders.record.tracer import Tracer
+from pyredis_cluster.finders.report.interleavings import report_of
 from pyredis_cluster.testing.finding.interleavings import stage_for
 
 _PATIENCE_S: Final = 1.5

@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.fault_runs.campaign import BUDGET, Campaign, Choice
-from pyredis_cluster.finders.fault_runs.engine import Trial
-from pyredis_cluster.finders.fault_runs.injector import Injector
-from pyredis_cluster.finders.fault_runs.kinds import KINDS, OUTAGE_S, checked_kinds
-from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Failure, Run, TookTooLong, Verdict
-from pyredis_cluster.finders.fault_runs.points import Point, parse_point
+from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
+from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.plan.sampling import Point, parse_point
+from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, Run, TookTooLong, Verdict
+from pyredis_cluster.finders.strict import BUDGET, Campaign, Choice
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.time_limit import ended_after
 from pyredis_cluster.testing.loop_thread import SHARED

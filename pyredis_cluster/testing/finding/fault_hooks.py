@@ -10,10 +10,10 @@ import pytest
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.fault_runs.campaign import NO_REQUESTS, Campaign, Choice, condition_of, notes_on
-from pyredis_cluster.finders.fault_runs.engine import Trial
-from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Run
-from pyredis_cluster.finders.fault_runs.points import Point
+from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.plan.sampling import Point
+from pyredis_cluster.finders.record.failures import AllowedErrors, Run
+from pyredis_cluster.finders.strict import NO_REQUESTS, Campaign, Choice, condition_of, notes_on
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, argument_for, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests

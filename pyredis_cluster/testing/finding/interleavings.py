@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.fault_runs.outcomes import Failure
-from pyredis_cluster.finders.races.exploration import Exploration
-from pyredis_cluster.finders.races.gates import gates_in_place
-from pyredis_cluster.finders.races.journal import Journal
-from pyredis_cluster.finders.races.stage import Play, Stage
-from pyredis_cluster.finders.races.texts import columns_of, outcome_of
+from pyredis_cluster.finders.inject.journal import Journal
+from pyredis_cluster.finders.inject.stage import Play, Stage
+from pyredis_cluster.finders.plan.interleavings import Exploration
+from pyredis_cluster.finders.record.client_hooks import gates_in_place
+from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.report.interleavings import columns_of, outcome_of
 from pyredis_cluster.printable import printable
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import current_loop

@@ -16,12 +16,12 @@ from typing import Any, Final
 import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.bug_search.findings import Case, Results
-from pyredis_cluster.finders.bug_search.patience import Patience
-from pyredis_cluster.finders.bug_search.report import Report
-from pyredis_cluster.finders.bug_search.search import Request, Search, search_kinds
-from pyredis_cluster.finders.fault_runs.outcomes import Failure
-from pyredis_cluster.finders.fault_runs.steps import Test
+from pyredis_cluster.finders.plan.steps import Test
+from pyredis_cluster.finders.plan.time_budget import TimeBudget
+from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.report.search_report import Report
+from pyredis_cluster.finders.search import Request, Search, search_kinds
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempts, argument_for
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
@@ -114,7 +114,7 @@ class SearchHooks:
     def _search(self, suite_s: float) -> None:
         request, is_limited = self._request, "budget" not in self._options.overrides
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
-        patience = Patience(request.choice, request.stretched(limit_s), is_impatient=is_limited)
+        patience = TimeBudget(request.choice, request.stretched(limit_s), is_impatient=is_limited)
         search = Search(list(self._tests.values()), request, patience)
         runs = SearchRuns(self._attempts, self._items, request.choice, self._options.allowed_errors)
         self._results = search.results

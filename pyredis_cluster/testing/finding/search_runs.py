@@ -12,15 +12,15 @@ from typing import Final
 import pytest
 from _pytest.debugging import post_mortem
 
-from pyredis_cluster.finders.bug_search.recovery import EarlierData
-from pyredis_cluster.finders.fault_runs.campaign import Choice
-from pyredis_cluster.finders.fault_runs.engine import Trial
-from pyredis_cluster.finders.fault_runs.injector import Injector
-from pyredis_cluster.finders.fault_runs.kinds import Fault
-from pyredis_cluster.finders.fault_runs.outcomes import AllowedErrors, Failure, Run, TookTooLong
-from pyredis_cluster.finders.fault_runs.tracer import Tracer
+from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.inject.checkpoint import Checkpoint
+from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.races.gates import gates_in_place
+from pyredis_cluster.finders.record.client_hooks import gates_in_place
+from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, Run, TookTooLong
+from pyredis_cluster.finders.record.tracer import Tracer
+from pyredis_cluster.finders.strict import Choice
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
@@ -99,7 +99,7 @@ class SearchRuns:
         """A context for the call of a test, which ends while the fixtures and a lasting fault are there."""
         is_undone = bool(trial.point or trial.is_follow_up or keeps_data(item.config))
         groups = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
-        earlier = [SHARED.call(EarlierData, group.deployment) for group in groups * is_undone]
+        earlier = [SHARED.call(Checkpoint, group.deployment) for group in groups * is_undone]
         injector.run.is_traced = True
         run, began_s = injector.run, real_time.monotonic()
         with without_backoff(injector):
@@ -125,7 +125,7 @@ class SearchRuns:
                 if subject and run.relapse is None:
                     self._recovered.add(subject)
             for data in earlier if keeps_data(item.config) else ():  # No reset will undo this run.
-                SHARED.call(data.put_back)
+                SHARED.call(data.restore)
                 SHARED.call(data.load_scripts)
 
 
@@ -144,11 +144,11 @@ def _needs_second_call(trial: Trial, run: Run) -> bool:
     return bool(run.hit and not run.failure.is_endless and (run.breaks or run.failure.is_of_connection))
 
 
-def _relapse_of(item: pytest.Item, earlier: list[EarlierData], limit_s: float) -> Failure | None:
+def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], limit_s: float) -> Failure | None:
     """Call the test with the data and the client objects of its first call. Returns its last failure."""
     for _ in range(_CALLS_AFTER_FAULT):
         for data in earlier:
-            SHARED.call(data.put_back)
+            SHARED.call(data.restore)
         try:
             with ended_after(limit_s, lambda text: None):
                 call_again(item)

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any, Final
 
 from pyredis_cluster.finders.callers import line_of
-from pyredis_cluster.finders.fault_runs.outcomes import TookTooLong
+from pyredis_cluster.finders.record.failures import TookTooLong
 
 if sys.platform == "win32":
     _SIGNAL: Final = signal.SIGBREAK

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyredis_cluster.finders.bug_search.last_error import classes_in, last_error
-from pyredis_cluster.finders.fault_runs.strike import Strike
+from pyredis_cluster.finders.inject.active_fault import ActiveFault
+from pyredis_cluster.finders.record.last_error import classes_in, last_error
 from tests.support.ports import free_port
 
 pytest_plugins = "pytester"
@@ -383,7 +383,7 @@ def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeyp
     async def late_reply(strike):
         raise KeyError("bug")
 
-    monkeypatch.setattr(Strike, "_late_reply", late_reply)
+    monkeypatch.setattr(ActiveFault, "_late_reply", late_reply)
     report = search(PAY, "--redis-fault-kinds=lost_reply,late_reply", *options)
     assert (report["result"].ret, report["tried"], report["outcomes"]) == (1, 1, ["wrong_result"])
     lines = [

@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from pyredis_cluster import Server, async_try_interleavings, try_interleavings
-from pyredis_cluster.finders.races import journal
+from pyredis_cluster.finders.inject import journal
 
 
 @pytest.fixture

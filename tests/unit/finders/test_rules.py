@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from pyredis_cluster.finders.bug_search.crashes import crash_at
-from pyredis_cluster.finders.bug_search.evidence import Evidence
-from pyredis_cluster.finders.bug_search.rules import RULES, judge
 from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.fault_runs.calls import Break, Call, Place, RaceReport
-from pyredis_cluster.finders.fault_runs.key_states import KeyState
-from pyredis_cluster.finders.fault_runs.kinds import Fault, When
-from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
-from pyredis_cluster.finders.fault_runs.points import Moment, Point, Sent, parse_point
-from pyredis_cluster.finders.fault_runs.waiters import Waiter
+from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.inject.waiters import Waiter
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.lost_data import crash_at
+from pyredis_cluster.finders.judge.rules import RULES, judge
+from pyredis_cluster.finders.plan.sampling import Moment, Point, Sent, parse_point
 from pyredis_cluster.finders.project import Role
+from pyredis_cluster.finders.record.failures import Failure, Run, Verdict
+from pyredis_cluster.finders.record.key_states import KeyState
+from pyredis_cluster.finders.record.runs import Break, Call, Place, RaceReport
 
 HERE = Place("app.py:1", "app.py::work")
 CLOSED = Failure(Verdict.CLIENT_ERROR, "closed", is_of_connection=True)

@@ -13,10 +13,10 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
-from pyredis_cluster.finders.fault_runs.campaign import Choice
-from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS, Fault
-from pyredis_cluster.finders.fault_runs.points import Moment, Sent, parse_point, points_of, sample
-from pyredis_cluster.finders.fault_runs.shard import Shard
+from pyredis_cluster.finders.faults import ALL_KINDS, KINDS, Fault
+from pyredis_cluster.finders.inject.shard import Shard
+from pyredis_cluster.finders.plan.sampling import Moment, Sent, parse_point, points_of, sample
+from pyredis_cluster.finders.strict import Choice
 from pyredis_cluster.testing.finding.fault_block import injecting
 
 pytest_plugins = "pytester"

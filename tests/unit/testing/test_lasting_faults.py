@@ -13,11 +13,11 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
-from pyredis_cluster.finders.fault_runs import campaign
-from pyredis_cluster.finders.fault_runs.campaign import Campaign, Choice
-from pyredis_cluster.finders.fault_runs.kinds import ALL_KINDS, KINDS
-from pyredis_cluster.finders.fault_runs.outcomes import Failure, Run, Verdict
-from pyredis_cluster.finders.fault_runs.points import parse_point, points_of
+from pyredis_cluster.finders import strict
+from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
+from pyredis_cluster.finders.plan.sampling import parse_point, points_of
+from pyredis_cluster.finders.record.failures import Failure, Run, Verdict
+from pyredis_cluster.finders.strict import Campaign, Choice
 from pyredis_cluster.testing.finding.fault_block import injecting
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
@@ -351,7 +351,7 @@ def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypa
         return try_faults(lambda: client.get("a"), "black_hole", "dead", "kill", "race").splitlines()
 
     client = redis_server.client(socket_timeout=1, **RETRY)
-    monkeypatch.setattr(campaign, "CAN_DROP", False)
+    monkeypatch.setattr(strict, "CAN_DROP", False)
     *needs, weaker, last = summary()
     assert needs == [
         "Not tried: kill, dead. Requires a replica that takes over. Use redis_cluster or redis_sentinel.",

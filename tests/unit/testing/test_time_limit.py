@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from pyredis_cluster.finders.fault_runs.outcomes import TookTooLong
+from pyredis_cluster.finders.record.failures import TookTooLong
 from pyredis_cluster.testing.finding import time_limit
 
 

@@ -1,0 +1,43 @@
+"""Kills a node so that it comes back as a well-run server does: with its data, its users and its settings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.server.errors import StateError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.node import LocalNode
+
+
+class Restart:
+    """Creating this kills `node`. Raises StateError if it cannot save its data.
+
+    What a test has set by CONFIG SET, ACL or REPLICAOF stands for the files of a real server, and is kept.
+    """
+
+    def __init__(self, node: LocalNode) -> None:
+        self._node, self._old = node, node.server
+        self._primary = self._old.replication_roles.primary
+        if not self._old.config.is_sentinel:
+            if self._old.background.is_saving:
+                self._old.background.cancel()
+            if not self._old.persistence.save():
+                raise StateError(f"the server on {node.address} cannot save its data")
+        node.kill()
+
+    async def recover(self) -> None:
+        """Start the node again, unless the test has done so. Raises StartError."""
+        if self._node.is_up:
+            return
+        await self._node.start()
+        old, new = self._old, self._node.server
+        if old.config.is_sentinel:
+            return
+        for name, value in old.config.values.items():
+            if name != "replicaof" and new.config.value(name) != value:
+                new.config.put(name, value)
+        if (users := old.state.users.describe()) != new.state.users.describe():
+            new.state.users.load_file(b"".join(b"user %b\n" % line for line in users), "")
+        if new.cluster is None and self._primary != new.replication_roles.primary:
+            self._node.run("REPLICAOF", *self._primary or ("NO", "ONE"))

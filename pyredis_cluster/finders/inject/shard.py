@@ -1,0 +1,278 @@
+"""The steps of faults that concern whole nodes: kills, failovers, replication lag and slot migrations."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from pyredis_cluster.cluster import wire
+from pyredis_cluster.deployment.cluster.founding import hasten
+from pyredis_cluster.deployment.cluster.membership import allow_elections
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.node import driver_of
+from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.server.errors import MissingError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cluster.node import KnownNode
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.deployment.readiness import State
+    from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.session import Session
+
+_STEP_S: Final = 0.1
+_MOST_STEPS: Final = 3000
+_CAUGHT_UP_S: Final = 2.0
+_LEAST_VOTERS: Final = 3
+"""With fewer primaries, the survivors of a kill are no majority, and cannot elect a replica."""
+
+
+class Shard:
+    """The node that has received a request, and its replicas.
+
+    The coroutines advance the servers' clock, so a failover takes little real time. They raise TimeoutError
+    if the nodes do not become ready, and MissingError if the nodes are stopped meanwhile or were not ready
+    before.
+    """
+
+    def __init__(self, deployment: Deployment[Any], node: LocalNode) -> None:
+        self.deployment = deployment
+        self.node = node
+        assert deployment.place.clock is not None
+        self._clock = deployment.place.clock
+        self._is_cluster = node.server.cluster is not None
+        self._replicas = [each for each in self._running() if follows(each, node)]
+        self._holds: list[tuple[NodeFaults, int]] = []
+
+    def _running(self) -> list[LocalNode]:
+        return self.deployment.running
+
+    def _primaries(self) -> list[LocalNode]:
+        return [each for each in self._running() if each.server.cluster and not driver_of(each).is_replica]
+
+    def _sentinels(self) -> list[LocalNode]:
+        return [each for each in self._running() if each.server.sentinel is not None]
+
+    def possible_faults(self, keys: Sequence[bytes]) -> Iterator[Fault]:
+        """Yield the faults that this topology allows at a request for `keys`. A failover needs a replica."""
+        yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
+        if any(follows(self.node, each) for each in self._running()):
+            yield Fault.STALE_READ
+        if self.node.server.replication_roles.primary is not None:
+            return
+        primary_count = len(self._primaries())
+        is_watched = not self._is_cluster and bool(self._sentinels() or self.deployment.endpoint)
+        is_replaced = bool(self._replicas) and (primary_count >= _LEAST_VOTERS or is_watched)
+        if is_replaced:
+            yield from (Fault.LOST_WRITE, Fault.KILL, Fault.DEAD, Fault.FROZEN)
+        elif not self._replicas and not self._is_cluster and self.node.server.config.flag("appendonly"):
+            yield Fault.KILL
+        if self._replicas and (self._is_cluster or is_watched):
+            yield Fault.FAILOVER
+        if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
+            yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
+
+    def leaves_behind(self, session: Session) -> bool:
+        """Whether a client would stay on this node if the endpoint moved. Sentinels close all clients."""
+        endpoint = self.deployment.endpoint
+        if endpoint is None or self._is_cluster or self._sentinels() or not self._replicas:
+            return False
+        return endpoint.old_connections == "keep" and session.local_address.endswith(f":{endpoint.port}")
+
+    def _owns(self, slot: int) -> bool:
+        state = driver_of(self.node).core.state
+        return state.slots[slot] is state.myself
+
+    def note(self, kind: str, **fields: str | int) -> None:
+        """Add an event of the node to the timeline."""
+        self.deployment.place.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
+
+    async def catch_up(self) -> None:
+        """Wait until the replicas have all earlier writes, so that only the injected fault can lose one."""
+        if not is_ready(_states(self._running())):
+            raise MissingError("they had another fault")
+        nodes = [self.node, *self._replicas]
+        await until(lambda: are_caught_up(_states(nodes)), _CAUGHT_UP_S, "the replicas have caught up")
+
+    def hold_replication(self) -> None:
+        """Pause replication to the replicas, until `release_replication` or `replace_primary`."""
+        for replica in self._replicas:
+            faults = NodeFaults(replica.server)
+            self._holds.append((faults, faults.hold_replication()))
+
+    def release_replication(self) -> None:
+        """Resume replication. The replicas then receive the writes that were held back."""
+        while self._holds:
+            faults, number = self._holds.pop()
+            faults.heal(number)
+
+    def is_behind(self, node: LocalNode) -> bool:
+        """Whether `node` is a replica whose replication is paused."""
+        return bool(self._holds) and node in self._replicas
+
+    def expire_until(self, when_ms: int) -> None:
+        """Let all keys expire that would have by that time, but leave the clock, which clients compare."""
+        self.note("expired_early", seconds=round((when_ms - self.node.server.state.keyspace.now_ms) / 1000))
+
+        def expire(server: ServerState) -> None:
+            for db in server.keyspace.databases:
+                for key in [key for key, due_ms in db.expires.items() if due_ms <= when_ms]:
+                    db.expire(key)
+                    server.settle_alone()
+
+        for node in self._running():
+            if not node.is_replica:
+                node.server.work(expire, (node.server.state,))
+
+    async def replace_primary(self, kill: Callable[[], object]) -> None:
+        """End the node by calling `kill`, and wait for the failover. Held writes are lost."""
+        node_id = driver_of(self.node).my_id if self._is_cluster else ""
+        kill()
+        for faults, _ in self._holds:
+            faults.drop_connections("replication")
+        self.release_replication()
+        if self._is_cluster:
+            await allow_elections(self._running())
+            await self._skip_node_timeout(node_id)
+        if self._replicas:
+            await self._until(self._has_failed_over)
+
+    async def bring_back(self) -> None:
+        """After `replace_primary`, start the node again, as a replica if another has taken over."""
+        self.require_running()
+        if not self.node.is_up:
+            await self.node.start()
+        if self._replicas and not self._is_cluster:
+            self._demote()
+        await self.until_whole()
+
+    @contextlib.contextmanager
+    def loading(self) -> Iterator[None]:
+        """A context in which all primaries reply with LOADING, as if they had much data to read."""
+        with contextlib.ExitStack() as stack:
+            for node in self._running():
+                if not (node.is_replica or node.server.config.is_sentinel):
+                    stack.enter_context(node.server.loading.prolonged())
+            yield
+
+    def _demote(self, *, closes_clients: bool = True) -> None:
+        """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
+        successor = next((each for each in self._replicas if each.is_up and not each.is_replica), None)
+        if successor is None:
+            raise MissingError("no replica has taken over")
+        self.node.run("REPLICAOF", successor.host, successor.port)
+        for kind in ("normal", "pubsub") if closes_clients else ():
+            self.node.run("CLIENT", "KILL", "TYPE", kind)
+
+    async def switch_endpoint(self, *, closes_clients: bool = False) -> None:
+        """Let a replica take over from the node and get the endpoint, as in a provider's maintenance."""
+        successor, *others = self._replicas
+        successor.run("REPLICAOF", "NO", "ONE")
+        for other in others:
+            other.run("REPLICAOF", successor.host, successor.port)
+        self._demote(closes_clients=closes_clients)
+        await self.until_whole()
+
+    async def _skip_node_timeout(self, node_id: str) -> None:
+        """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
+        await self._clock.advance(_STEP_S)  # The links to the node break.
+        views = [driver_of(each).core.state for each in self._running()]
+        silent = [view.nodes[node_id] for view in views]
+        died_ms = self._running()[0].server.state.now_ms
+        await self._clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
+        # A leap counts towards no timeout, but this node has really been silent.
+        for known in silent:
+            known.ping_sent_ms = died_ms
+
+    async def fail_over(self) -> None:
+        """Let a replica take over from the node, with CLUSTER FAILOVER, SENTINEL FAILOVER or the endpoint."""
+        if self._is_cluster:
+            await allow_elections(self._running())
+            self._replicas[0].run("CLUSTER", "FAILOVER")
+            await self._until(lambda: driver_of(self.node).is_replica)
+        elif not self._sentinels():
+            await self.switch_endpoint(closes_clients=True)
+        else:
+            sentinel = self._sentinels()[0]
+            assert sentinel.server.sentinel is not None
+            sentinel.run("SENTINEL", "FAILOVER", next(iter(sentinel.server.sentinel.core.state.masters)))
+            await self._until(self._has_failed_over)
+            self._demote()
+        await self.until_whole()
+
+    async def begin_migration(self, slot: int, key: bytes) -> MigrationSteps[LocalNode]:
+        """Open a slot of the node for migration to the next primary, and move only `key`."""
+        primaries = self._primaries()
+        migration = MigrationSteps(
+            slot, self.node, primaries[(primaries.index(self.node) + 1) % len(primaries)]
+        )
+        await migration.begin()
+        await migration.move_key(key)
+        return migration
+
+    async def finish_migration(self, migration: MigrationSteps[LocalNode]) -> None:
+        """Move the other keys, and wait until all nodes know the new owner of the slot."""
+        await migration.finish(self._primaries())
+        driver_of(migration.target).announce()
+        await self._until(lambda: is_ready(_states(self._running())))
+
+    def _has_failed_over(self) -> bool:
+        """Whether the cluster is ready again, or the endpoint and all sentinels name a promoted replica."""
+        if self._is_cluster:
+            return is_ready(_states(self._running()))
+        ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
+        sentinels = [each.server.sentinel for each in self._sentinels() if each.server.sentinel]
+        masters = [master for each in sentinels for master in each.core.state.masters.values()]
+        holder = self.deployment.endpoint and self.deployment.endpoint.holder
+        return all(each.address.port in ports for each in masters) and (not holder or holder.port in ports)
+
+    async def until_whole(self) -> None:
+        """Wait until all replicas are in sync again, and clients are told the present roles."""
+        await self._until(self._is_whole)
+
+    def _is_whole(self) -> bool:
+        nodes = self._running()
+        if not self._is_cluster:
+            return is_ready(_states([each for each in nodes if each.server.sentinel is None]))
+        for each in (self.node, *self._replicas):
+            hasten(each)
+        states = _states(nodes)
+        known = [known for each in nodes for known in driver_of(each).core.state.nodes.values()]
+        return (
+            is_ready(states)
+            and are_shown(states)
+            and not any(
+                _is_suspected(each) for each in known if self.node.port in (each.tcp_port, each.tls_port)
+            )
+        )
+
+    def require_running(self) -> None:
+        """Raise MissingError if the test has ended the servers, or has removed the node."""
+        if self.deployment.has_ended or self.node not in self.deployment.nodes:
+            raise MissingError("the servers have ended")
+
+    async def _until(self, holds: Callable[[], bool]) -> None:
+        """Advance the servers' clock in small steps until `holds` returns true."""
+        for _ in range(_MOST_STEPS):
+            self.require_running()
+            await self.deployment.move_endpoint()
+            if holds():
+                return
+            await self._clock.advance(_STEP_S)
+            await asyncio.sleep(0)
+        raise TimeoutError("the nodes did not get ready")
+
+
+def _is_suspected(known: KnownNode) -> bool:
+    return bool(known.flags & (wire.PFAIL | wire.FAIL))
+
+
+def _states(nodes: Sequence[LocalNode]) -> list[State]:
+    return [state_of(node) for node in nodes if node.is_up]

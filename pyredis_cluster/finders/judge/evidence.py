@@ -1,0 +1,203 @@
+"""The records of a normal and a faulted run, and the facts that the rules read from them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
+
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.inject.waiters import Waiter
+from pyredis_cluster.finders.plan.sampling import Sent
+from pyredis_cluster.finders.project import Role
+from pyredis_cluster.finders.record.failures import Failure, Run, Verdict
+from pyredis_cluster.finders.record.key_states import is_cache
+from pyredis_cluster.finders.record.runs import Break, Call, Place
+from pyredis_cluster.finders.strict import is_resent
+
+UNANSWERED: Final = (Fault.LOST_REPLY, Fault.LATE_REPLY)
+"""The faults after which a client does not know that its request has run."""
+POPS: Final = ("pop", "popmin", "popmax")
+"""The endings of the commands that remove what they return."""
+_CONSUMING: Final = (*POPS, "lmove", "poplpush", "xreadgroup")
+_QUEUE: Final = (*_CONSUMING, "push")
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """`run` has reached its point. `follow_up` is a further run that some failures need; see `Trial`."""
+
+    normal: Run
+    run: Run
+    follow_up: Run | None = None
+
+    @property
+    def fault(self) -> Fault:
+        """The fault of `run`."""
+        assert self.run.point is not None
+        return self.run.point.fault
+
+    @property
+    def hit(self) -> Sent:
+        """The request that got the fault."""
+        assert self.run.hit is not None
+        return self.run.hit
+
+    @property
+    def failure(self) -> Failure | None:
+        """Why the test has failed, unless the user allows that."""
+        return None if self.run.is_allowed else self.run.failure
+
+    def ends_with(self, *verdicts: Verdict) -> bool:
+        """Whether the test has failed in one of these ways."""
+        return self.failure is not None and self.failure.verdict in verdicts
+
+    @cached_property
+    def twin(self) -> Sent | None:
+        """The request of the normal run that corresponds to `hit`."""
+        assert self.run.point is not None
+        return next(filter(self.run.point.is_at, self.normal.requests), None)
+
+    @property
+    def knows_calls(self) -> bool:
+        """Whether `call` and `normal_call` are recorded. In another process, the whole run is one call."""
+        return bool(self.hit.call and self.twin and self.twin.call)
+
+    @cached_property
+    def call(self) -> Call:
+        """The test's call during which the fault has struck."""
+        return (self.knows_calls and self.hit.call) or Call(requests=self.run.requests)
+
+    @cached_property
+    def normal_call(self) -> Call:
+        """The same call in the normal run."""
+        return (self.knows_calls and self.twin and self.twin.call) or Call(requests=self.normal.requests)
+
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether `call` could not finish, because the test or the time limit has stopped it."""
+        is_cancelled = self.call.error is not None and "CancelledError" in self.call.error.classes
+        return (
+            is_cancelled or self.ends_with(Verdict.NO_END) or (self.knows_calls and not self.call.has_ended)
+        )
+
+    def twin_of(self, call: Call) -> Call | None:
+        """The normal run's call for one that has met the fault, possibly before its first request."""
+        if call is self.call:
+            return self.normal_call
+        at = self.twin.number if self.twin is not None else 0
+        nearest_first = [*self.normal.requests[at:], *reversed(self.normal.requests[:at])]
+        return next(
+            (each.call for each in nearest_first if each.call and each.call.place == call.place), None
+        )
+
+    @cached_property
+    def twin_keys(self) -> dict[bytes, bytes]:
+        """The names that the keys of `call` have in the normal run. They differ if they are random."""
+        pairs = zip(self.call.requests, self.normal_call.requests, strict=False)
+        alike = [(one, other) for one, other in pairs if one.moment.command == other.moment.command]
+        names = {key: twin for a, b in alike[::-1] for key, twin in zip(a.after, b.after, strict=False)}
+        usual = self.normal_call.after
+        return {key: key if key in usual else names.get(key, key) for key in self.call.after}
+
+    def _repeats_in(self, requests: Sequence[Sent]) -> list[Sent]:
+        hit = self.hit
+        equal = [each for each in requests if each.digest == hit.digest and each.number > hit.number]
+        return [each for each in equal if each.connection != hit.connection]
+
+    @cached_property
+    def client_repeats(self) -> list[Sent]:
+        """The client's own repetitions of `hit`. Without calls, any repetition is taken for the client's."""
+        if self.hit.operation is not None:
+            return self._repeats_in(self.hit.operation.requests)
+        return self._repeats_in(self.run.requests)[:1] * is_resent(self.run, self.normal.requests)
+
+    @cached_property
+    def own_repeats(self) -> list[Sent]:
+        """The repetitions of `hit` that the application has made after an error."""
+        operation, twin = self.hit.operation, self.twin
+        if not (self.knows_calls and twin and operation and operation.error):
+            return []
+        later = [each for each in self.normal_call.requests if each.number > twin.number]
+        repeats = self._repeats_in(self.call.requests)
+        return repeats[: max(len(repeats) - sum(each.digest == twin.digest for each in later), 0)]
+
+    @property
+    def is_resent(self) -> bool:
+        """Whether the client or the application has sent `hit` again."""
+        return bool(self.client_repeats or self.own_repeats)
+
+    def changes_again(self, repeats: Sequence[Sent]) -> bool:
+        """Whether `hit` has written, and these repetitions have taken the data further."""
+        last = repeats[-1] if repeats and self.hit.has_written else None
+        return last is not None and last.after not in (last.before, self.hit.after)
+
+    def is_reported(self, broken: Break) -> bool:
+        """Whether the application's caller has learned of a connection error."""
+        call, usual = broken.call, self.twin_of(broken.call)
+        if call.returns_failure or (call.part_error is not None and call.part_error.is_of_connection):
+            return True
+        usual = usual or Call()
+        takes = [each for each in usual.requests if each.moment.command.endswith(_CONSUMING)]
+        if call.error is not None:
+            # Nobody waits for a thread or task that the application has started, or that only listens.
+            is_detached = call.parent is not None and call.parent.role >= call.role
+            is_polling = not call.is_async and not all(each.has_written for each in takes)
+            is_listener = (self.absent or is_polling) and call.role is not Role.CLIENT and not usual.result
+            is_unrelated = "AssertionError" in call.error.classes
+            return not (is_unrelated or (call.is_root and (is_detached or is_listener)))
+        # For a worker, False only says that it has done no job. So it does after an error of another meaning.
+        is_ambiguous = takes or "WatchError" in broken.error.classes
+        is_exit_code = usual.result == "0" and call.result.isdecimal()
+        return (call.result == "False" or is_exit_code) and call.result != usual.result and not is_ambiguous
+
+    @cached_property
+    def is_told(self) -> bool:
+        """Whether a connection error has reached the test, which may have dropped it."""
+        failure = self.run.failure
+        is_raised = failure is not None and failure.is_of_connection and not failure.is_endless
+        # A test that gives up waiting for a listener raises TimeoutError, too.
+        has_given_up = bool(self.absent) and not self.ends_with(Verdict.CLIENT_ERROR)
+        return (is_raised and not has_given_up) or any(map(self.is_reported, self.run.breaks))
+
+    @property
+    def swallowed(self) -> list[Break]:
+        """The connection errors of a failed test, if none of them has reached it."""
+        return self.run.breaks if self.failure is not None and not self.is_told else []
+
+    @property
+    def absent(self) -> list[Waiter]:
+        """The clients that waited for messages or elements before the fault, and have not done so again."""
+        return absent_in(self.run)
+
+
+def absent_in(run: Run) -> list[Waiter]:
+    """The waiters of a run that have not come back, or whose thread or task has quit over an error."""
+    # redis-py subscribes again before it raises the error, so the server sees such a listener come back.
+    has_quit = any(each.is_fatal for each in run.breaks)
+    return [each for each in run.waiters if each.missing or (has_quit and "SUBSCRIBE" in each.request)]
+
+
+def place_of(sent: Sent) -> Place | None:
+    """The call site of a request, if it is known."""
+    return Place(sent.caller.source, sent.caller.function) if sent.caller.source else None
+
+
+def lasting_writes(call: Call) -> list[Sent]:
+    """The requests of a call that publish a message, or change data which is not just a cache."""
+    before, after = call.before, call.after
+    missed = {key for sent in call.requests if sent.moment.command in ("get", "mget") for key in sent.keys}
+    lasting = {
+        key
+        for key in after
+        if (state := after[key] or before[key]) is not None
+        and not is_cache(key, state)
+        and not (key in missed and before[key] is None)
+    }
+    return [
+        sent
+        for sent in call.requests
+        if sent.moment.command.endswith("publish")
+        or (sent.has_written and (not lasting.isdisjoint(sent.after) or sent.moment.command.endswith(_QUEUE)))
+    ]

@@ -1,0 +1,40 @@
+"""The errors for test failures that no other rule explains. One of them matches each failure."""
+
+from __future__ import annotations
+
+import re
+
+from pyredis_cluster.finders.judge.advice import advice_for
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
+from pyredis_cluster.finders.record.failures import Verdict, without_varying
+
+
+@rule(Level.ERROR, "wrong result", "Handle the fault as the report suggests for its kind.")
+def wrong_result(evidence: Evidence) -> Match | bool:
+    """An assertion fails, or the application raises an error of its own."""
+    return evidence.ends_with(Verdict.WRONG_RESULT) and Match(advice=advice_for(evidence))
+
+
+@rule(Level.ERROR, "unexpected error", "Handle the error as the report suggests for its class.")
+def unexpected_error(evidence: Evidence) -> Match | bool:
+    """The client raises an error that is not a connection error, such as NOSCRIPT or LockNotOwnedError."""
+    if evidence.failure is None or not evidence.ends_with(Verdict.CLIENT_ERROR):
+        return False
+    cause = re.sub(r"\d+", "", without_varying(evidence.failure.headline))
+    return Match(place=evidence.failure.place, cause=cause, advice=advice_for(evidence))
+
+
+@rule(Level.ERROR, "the test hangs", "Put a limit on each wait, and handle the fault as the report suggests.")
+def hang(evidence: Evidence) -> Match | bool:
+    """The run exceeds its time limit."""
+    return evidence.ends_with(Verdict.NO_END) and Match(advice=advice_for(evidence))
+
+
+@rule(Level.ERROR, "the command fails", "Handle the fault as the report suggests for its kind.")
+def command_failed(evidence: Evidence) -> Match | bool:
+    """Only under `run`: the exit code is not 0."""
+    failure = evidence.failure
+    if failure is None or not evidence.ends_with(Verdict.EXIT_CODE):
+        return False
+    return Match(cause=without_varying(failure.last_error or failure.text), advice=advice_for(evidence))

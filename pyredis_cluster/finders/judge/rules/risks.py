@@ -1,0 +1,109 @@
+"""The warnings: risks that come with the client or its settings, and that all its users share."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from pyredis_cluster.finders.faults import SILENT, Fault
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
+from pyredis_cluster.finders.record.failures import Verdict
+from pyredis_cluster.finders.record.last_error import reads_like_break
+
+_BREAKS: Final = ("lost_request", "lost_reply", "restart", "outage", "black_hole", "late_reply")
+"""The kinds that make any client without retries raise a connection error."""
+_is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
+
+
+@rule(
+    Level.WARNING,
+    "the client does not notice a silent connection",
+    "Set timeouts for reading and connecting: in redis-py, socket_timeout.",
+)
+def no_timeout(evidence: Evidence) -> Match | bool:
+    """The network drops all packets of a connection, and the client keeps waiting on it."""
+    is_waiting = evidence.ends_with(Verdict.NO_END) or (evidence.failure and evidence.absent)
+    if evidence.fault not in SILENT or not is_waiting or evidence.run.breaks:
+        return False
+    timeout_s = evidence.hit.caller.timeout_s
+    if not timeout_s:
+        return True
+    advice = f"socket_timeout is {timeout_s:g} s, which did not end this wait in time."
+    return Match(advice=f"{advice} For a client that only listens, use TCP keepalive or a health check.")
+
+
+@rule(
+    Level.WARNING,
+    "a restart interrupts the reload of a script",
+    "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT.",
+)
+def script_reload(evidence: Evidence) -> bool:
+    """The client loads a missing script, and the server loses it again before the script is called."""
+    failure, hit, requests = evidence.failure, evidence.hit, evidence.run.requests
+    if failure is None:
+        return False
+    # Each attempt is the requests of one call, with the error that has ended it.
+    calls = {call for sent in requests[hit.number - 1 :] for call in (sent.operation, sent.call) if call}
+    attempts = [(call.requests, call.error) for call in calls] or [(requests[: hit.number + 1][-4:], failure)]
+    return any(
+        error and "NoScriptError" in error.classes and _is_reload(" ".join(x.moment.command for x in sent))
+        for sent, error in attempts
+    )
+
+
+@rule(
+    Level.WARNING,
+    "the client's own retry repeats a write or changes its reply",
+    "Where that matters, make the write idempotent, or turn off the client's retries for it.",
+)
+def client_retry(evidence: Evidence) -> Match | bool:
+    """A reply is lost, and the client library sends a write again that has already run."""
+    hit, repeats = evidence.hit, evidence.client_repeats
+    if evidence.fault is not Fault.LOST_WRITE and evidence.changes_again(repeats):
+        return Match("the request came again, and changed the data again")
+    # A pipeline is sent again as a whole, whichever of its requests meets the fault.
+    requests = hit.operation.requests if hit.operation else [hit, *repeats]
+    again = {
+        each.digest for each in requests if each.connection != hit.connection and each.number > hit.number
+    }
+    first = [each for each in requests if each.connection == hit.connection and each.digest in again]
+    has_effect = any(each.has_written or each.moment.command.endswith("publish") for each in first)
+    return evidence.failure is not None and has_effect and not evidence.run.waiters
+
+
+@rule(
+    Level.WARNING, "SCAN returns an element twice", "Where duplicates matter, collect the elements in a set."
+)
+def scan_duplicate(evidence: Evidence) -> bool:
+    """A scan may repeat an element while Redis resizes a table, and the client passes it on."""
+    plain = evidence.follow_up
+    return bool(evidence.fault is Fault.REORDERED and evidence.failure and plain and not plain.failure)
+
+
+@rule(
+    Level.WARNING,
+    "a test relies on an order that Redis does not promise",
+    "Sort the result: in the application if its callers need an order, or else in the test.",
+)
+def reply_order(evidence: Evidence) -> bool:
+    """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
+    if evidence.fault is not Fault.REORDERED or evidence.failure is None:
+        return False
+    hit = (evidence.follow_up or evidence.run).hit
+    # A sorted set has an order, on which callers may rely.
+    if hit is None or hit.call is None or not hit.call.result or hit.moment.command == "zscan":
+        return False
+    now, usual = hit.call.result, evidence.normal_call.result
+    return now != usual and sorted(re.findall(r"\w+", now)) == sorted(re.findall(r"\w+", usual))
+
+
+@rule(
+    Level.WARNING,
+    "a connection error ends the command",
+    "If the command should survive this fault, catch the error and retry.",
+)
+def uncaught_disconnect(evidence: Evidence) -> bool:
+    """Only under `run`: the output ends with an error about the connection that the fault has broken."""
+    is_expected = evidence.fault.kind in _BREAKS and not evidence.run.has_restarted_unseen
+    return is_expected and evidence.failure is not None and reads_like_break(evidence.failure.last_error)

@@ -1,0 +1,32 @@
+"""Lists the interleavings of calls, those with the fewest interruptions first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyredis_cluster.finders.inject.stage import Play
+
+
+class Exploration:
+    """An iterator of plans. Pass the play of each to `add`, which derives further plans from it.
+
+    An *interruption* takes the turn from a call that could go on. A plan has at most `bound` of them.
+    """
+
+    def __init__(self, bound: int) -> None:
+        self._levels: list[list[list[int]]] = [[[]], *([] for _ in range(bound))]
+        self.interruptions = 0
+        """The number of interruptions in the latest plan."""
+
+    def __iter__(self) -> Iterator[list[int]]:
+        for count, plans in enumerate(self._levels):
+            self.interruptions = count
+            yield from plans
+
+    def add(self, plan: list[int], play: Play) -> None:
+        """Add each plan that differs from this play at one turn after the planned ones."""
+        actors = [turn.actor for turn in play.turns]
+        for at, turn in enumerate(play.turns[len(plan) :], len(plan)):
+            count = self.interruptions + (at > 0 and actors[at - 1] in turn.ready)
+            if count < len(self._levels):
+                self._levels[count] += [[*actors[:at], each] for each in turn.ready if each != turn.actor]

@@ -1,0 +1,95 @@
+"""Orders the points of a whole suite, so that a small budget reaches every line of the application."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Final
+
+from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.faults import SLOW, Fault, When
+from pyredis_cluster.finders.plan.sampling import Sent, in_turns, points_of, with_turns
+from pyredis_cluster.finders.plan.steps import Step, Test
+from pyredis_cluster.finders.record.failures import Run
+
+_MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
+_MOST_ALIKE: Final = 3
+"""One fault is tried so often at requests that are alike, in different tests if possible."""
+
+
+def steps_of(test: Test, kinds: Collection[str]) -> Iterator[Step]:
+    """Yield the steps at the application's requests. A transaction counts as one request, its EXEC."""
+    requests = test.run.requests
+    of_application = {sent.number for sent in application_requests(test.run)}
+    located = {sent.shape for sent in requests if sent.caller.source}
+    for point, sent in points_of(requests, kinds):
+        step = Step(test, point, sent)
+        is_queued = sent.ending is None and point.fault is not Fault.REORDERED
+        is_own = step.subject.number not in of_application
+        is_copy = (
+            not step.subject.caller.source and step.subject.shape in located and sent.ending is When.AFTER
+        )
+        if not (is_queued or is_own or is_copy or step.subject.moment.command.startswith("flush")):
+            yield step
+
+
+def application_requests(run: Run) -> list[Sent]:
+    """The requests of a test and of the functions beside it prepare and check, unless it has no others."""
+    deepest = max((_depth(sent.caller) for sent in run.requests if sent.caller.source), default=0)
+    return [sent for sent in run.requests if _depth(sent.caller) >= deepest]
+
+
+def _depth(caller: Caller) -> int:
+    """0 for the test itself, 1 for a function beside it, and 2 for the application or an unknown caller."""
+    return 0 if caller.is_own else 1 if caller.is_of_suite else 2
+
+
+def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
+    """Put the steps into rounds, and leave out further repetitions.
+
+    The first round has each site and kind once. The second has their variants, such as
+    another moment or another command of the same line. The rest repeats those. In a round, the faults take
+    turns, the slow ones last. The choice among equal steps depends on a hash, so that a new test changes
+    little of the plan.
+    """
+
+    def preference(pair: tuple[int, Step]) -> tuple[int, ...]:
+        turn, (test, point, sent) = pair
+        cost = int(4 * test.duration_s).bit_length(), len(test.run.requests).bit_length()
+        chance = zlib.crc32(f"{seed} {test.name} {point}".encode(errors="replace"))
+        return turn, _MOMENTS.index(point.when), not sent.has_written, *cost, chance
+
+    in_tests = with_turns(steps, lambda step: (step.test, variant_of(step)))
+    preferred = [step for _, step in sorted(_first_few(in_tests), key=preference)]
+    alike = list(_first_few(with_turns(preferred, variant_of)))
+    firsts = [step for turn, step in alike if turn == 1]
+    at_sites = list(with_turns(firsts, lambda step: (step.site, step.point.fault.kind)))
+    rounds: list[Sequence[Step]] = [
+        [step for turn, step in at_sites if turn == 1],
+        [step for turn, step in sorted(at_sites, key=lambda pair: pair[0]) if turn > 1],
+        *([step for turn, step in alike if turn == count] for count in range(2, _MOST_ALIKE + 1)),
+    ]
+    mixed = [in_turns(each, lambda step: step.point.fault) for each in rounds]
+    return [step for each in mixed for step in sorted(each, key=_is_slow)]
+
+
+def _is_slow(step: Step) -> bool:
+    """An outage is quick if the client runs in this process, where its backoff is skipped."""
+    return step.point.fault in SLOW and not (step.point.fault is Fault.OUTAGE and step.sent.caller.client)
+
+
+def _first_few(turns: Iterable[tuple[int, Step]]) -> Iterator[tuple[int, Step]]:
+    return (pair for pair in turns if pair[0] <= _MOST_ALIKE)
+
+
+def variant_of(step: Step) -> object:
+    """What may send the code down another path: the topology, the call, and the request before in that."""
+    test, point, sent = step
+    if point.is_of_call:  # Its request is from a control run.
+        return test, point
+    caller, topology = sent.caller, (Fault.FAILOVER in sent.faults, Fault.RESHARD_MOVED in sent.faults)
+    if point.when is When.AFTER and caller.origin != step.subject.caller.origin:
+        return caller.client, point.fault, topology  # Between two calls, only the client meets the fault.
+    before = test.run.requests[max(sent.number - 2, 0)]
+    previous = before.moment.command if before is not sent and before.caller == caller else ""
+    return step.site, caller.called, point.fault, point.when, sent.moment.command, previous, topology

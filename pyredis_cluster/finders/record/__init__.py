@@ -1,0 +1,1 @@
+"""Step 1: records a run of a test, with its calls, requests, replies and key states."""

@@ -1,0 +1,121 @@
+"""A request of the application that a node has received, but not executed yet."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.deployment.events.request_texts import shape_of
+from pyredis_cluster.execution.declarations.command import BLOCKING, RUNS_COMMANDS
+from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.inject.reordering import can_reorder
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.interfaces.interceptor import Proceed
+    from pyredis_cluster.execution.session import Request, Session
+    from pyredis_cluster.execution.table import Entry
+    from pyredis_cluster.finders.inject.shard import Shard
+
+
+@dataclass(frozen=True, slots=True)
+class Arrival:
+    """The request `argv` of `session`. For EXEC, `keys` are those of all queued requests."""
+
+    shard: Shard
+    session: Session
+    entry: Entry
+    argv: Request
+    keys: list[bytes]
+    proceed: Proceed
+
+    def run(self) -> bool:
+        """Execute the request. Returns whether it has changed data, or is a write that is blocked."""
+        session, keyspace = self.session, self.session.server.keyspace
+        dirty = keyspace.dirty
+        self.proceed(session, self.argv)
+        return keyspace.dirty != dirty or (self.may_write and session.blocked is not None)
+
+    @property
+    def connection(self) -> object:
+        """A value that tells the connections of one run apart."""
+        return self.shard.node.port, self.session.id
+
+    @property
+    def requests(self) -> list[Request]:
+        """The request, or for EXEC all those of its transaction."""
+        transaction = self.session.transaction
+        if transaction is None or self.entry.command.name != "exec":
+            return [self.argv]
+        return [[b"MULTI"], *(queued for _, queued in transaction.requests), self.argv]
+
+    @property
+    def use(self) -> str:
+        """Four digits that stand for the script or function, and the shape of the first key."""
+        is_script = self.entry.command.name.startswith(("eval", "fcall"))
+        words = [*self.argv[1:2] * is_script, *(shape_of(key).encode() for key in self.keys[:1])]
+        return f"{zlib.crc32(b' '.join(words)) & 0xFFFF:04x}"
+
+    @property
+    def is_claim(self) -> bool:
+        """Whether the request sets a key only if that is missing."""
+        name = self.entry.command.name
+        return name == "setnx" or (name == "set" and b"nx" in map(bytes.lower, self.argv[3:]))
+
+    @property
+    def may_write(self) -> bool:
+        """Whether the command can change data."""
+        return self.entry.may_write or self.entry.command.name == "exec"
+
+    @property
+    def is_queued(self) -> bool:
+        """Whether the request only joins a transaction."""
+        return self.session.transaction is not None and self.entry.is_queued
+
+    @property
+    def may_reply_later(self) -> bool:
+        """Whether the request may block, or run a script that goes on after the handler has returned."""
+        if self.session.transaction is not None:
+            return self.entry.command.name == "exec"
+        return bool(self.entry.command.flags & (BLOCKING | RUNS_COMMANDS))
+
+    @property
+    def follows_ask(self) -> bool:
+        """Whether the client has sent ASKING or MULTI, so that a slot migration must not end just now."""
+        return self.session.is_asking or self.session.transaction is not None
+
+    @property
+    def expiry_ms(self) -> int | None:
+        """When the first of the keys expires; None if none has a TTL."""
+        db = self.session.call.db
+        live = [key for key in self.keys if key in db.expires and db.peek_only(key) is not None]
+        return min(map(db.expires.__getitem__, live), default=None)
+
+    @property
+    def ending(self) -> When | None:
+        """After `run`: whether the client waits or has its reply. None within a transaction."""
+        session = self.session
+        if session.transaction is not None:
+            return None
+        is_blocked = session.blocked is not None and bool(session.blocked.places)
+        return When.WAITING if is_blocked or self.channels else When.AFTER
+
+    @property
+    def channels(self) -> list[bytes]:
+        """The channels or patterns that the request subscribes to."""
+        return self.argv[1:] if self.entry.command.name in ("subscribe", "psubscribe", "ssubscribe") else []
+
+    def possible_faults(self) -> Iterator[Fault]:
+        """Yield the faults that the request and the topology allow."""
+        yield from self.shard.possible_faults(self.keys)
+        yield from (Fault.RESTART, Fault.OUTAGE, Fault.BLACK_HOLE)
+        if can_reorder(self.entry, self.argv):
+            yield Fault.REORDERED
+        if self.shard.leaves_behind(self.session):
+            yield Fault.READONLY
+        if self.is_queued:
+            return
+        yield from (Fault.LATE_REPLY, Fault.RACE)
+        if self.expiry_ms is not None and not self.shard.node.is_replica:
+            yield Fault.EXPIRY

@@ -1,0 +1,96 @@
+"""The results of a search, in built-in types that xdist can send."""
+
+from __future__ import annotations
+
+import traceback
+from collections import Counter
+from dataclasses import asdict, dataclass, field
+from typing import Any, Final
+
+from pyredis_cluster.finders.engine import Suspect, Tally
+
+_INTERRUPTED: Final = "after the interruption"
+
+
+@dataclass(kw_only=True)
+class Case(Suspect):
+    """One run that a rule has matched. Most fields are those of the JSON report."""
+
+    rule: str
+    level: str
+    fails: bool
+    """Whether it makes the exit code 1, unless it is known or flaky."""
+    is_known: bool
+    outcome: str
+    site: str
+    function: str
+    entries: list[str]
+    """Its line in a baseline, and then those of further rules that match."""
+    old_entry: str
+    test: str
+    point: str
+    condition: str
+    text: str
+    line: str
+    seen: list[str]
+    story: list[str]
+    advice: str
+    effort: list[int]
+    """A report shows the case of a finding that takes the least effort to understand."""
+    shows_in_test: bool
+    """Whether one run with the fault shows the bug as the failure of the test."""
+
+
+@dataclass
+class Results(Tally):
+    """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
+
+    `not_passed` counts the tests that have sent requests, but were left out after their first run.
+    `untraced` counts those whose calls there was no time to record.
+    `unrepeatable` describes those that have failed later without a fault. `errors` has each reason for which
+    the search is incomplete.
+    """
+
+    tests: int = 0
+    not_passed: int = 0
+    untraced: int = 0
+    requests: int = 0
+    points: int = 0
+    breaks: int = 0
+    retries: int = 0
+    chosen: list[str] = field(default_factory=list)
+    possible: list[str] = field(default_factory=list)
+    cases: list[Case] = field(default_factory=list)
+    unrepeatable: list[str] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
+
+    def interrupt(self) -> None:
+        """Count the remaining points as left out because of Ctrl-C or another signal."""
+        self._leave_out_rest(_INTERRUPTED)
+
+    def abort(self, error: Exception) -> None:
+        """Count the remaining points as left out because our own code has raised `error`."""
+        lines = traceback.format_exception(error)
+        self.errors.append(
+            "".join(["An error in pyredis-cluster has stopped the search:\n", *lines]).rstrip()
+        )
+        self._leave_out_rest("after the error")
+
+    def _leave_out_rest(self, reason: str) -> None:
+        done = self.tried + self.not_reached.total() + self.left_out.total()
+        self.left_out[reason] = max(self.points - done, 1)
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether `interrupt` was called."""
+        return _INTERRUPTED in self.left_out
+
+    def export(self) -> dict[str, Any]:
+        """All fields, for `merge` in another process."""
+        counts = {"not_reached": dict(self.not_reached), "left_out": dict(self.left_out)}
+        return vars(self) | counts | {"cases": list(map(asdict, self.cases))}
+
+    def merge(self, exported: dict[str, Any]) -> None:
+        """Add the result of `export`."""
+        for name, value in (exported | {"cases": [Case(**each) for each in exported["cases"]]}).items():
+            setattr(self, name, getattr(self, name) + (Counter(value) if isinstance(value, dict) else value))

@@ -1,0 +1,216 @@
+"""The report of a search, for people and for programs."""
+
+from __future__ import annotations
+
+import json
+import textwrap
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.baseline import Baseline
+from pyredis_cluster.finders.engine import DIFFERING
+from pyredis_cluster.finders.faults import CALL_KINDS, Fault
+from pyredis_cluster.finders.judge.rules import RULES
+from pyredis_cluster.finders.judge.rules.rule import Level
+from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.strict import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.printable import printable
+
+_MOST_LINES: Final = 6
+_MOST_LISTED: Final = 8
+_WIDTH: Final = 200
+_NO_POINT: Final = "No fault was tried, because the options have left no injection point."
+_NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
+_OUTDATED: Final = (
+    "The baseline is from an older version. Until you update it, some errors are only warnings."
+)
+_OF_REQUESTS: Final = ("stale_read", "expiry", "race", "reordered", *CALL_KINDS)
+_PUBLIC: Final = (
+    *("level", "rule", "outcome", "site", "function", "test", "point"),
+    *("condition", "text", "line", "seen", "story", "advice"),
+)
+
+Finding = list[Case]
+"""The cases with one cause, the one to show first."""
+
+
+class Report:
+    """The findings of a search. `replay` returns the instruction with which the user repeats a case."""
+
+    def __init__(
+        self, results: Results, replay: Callable[[Case], str], *, for_run: bool, is_verbose: bool = False
+    ) -> None:
+        self._results, self._replay, self._for_run, self._is_verbose = results, replay, for_run, is_verbose
+        cases = [case for case in results.cases if not case.is_void]
+        self._dismissed = [case for case in cases if case.level == Level.DISMISSED.value]
+        self._reported = [case for case in cases if case.level != Level.DISMISSED.value]
+        new = [case for case in self._reported if not case.is_known]
+        self._findings = _grouped(case for case in new if not case.is_flaky)
+        certain = {case.group for case, *_ in self._findings}
+        self._flaky = _grouped(case for case in new if case.group not in certain)
+        self._known = _grouped(case for case in self._reported if case.is_known)
+        self._closing: list[str] = []
+        self.failures = {_heading(each[0]): self._block(each) for each in self._findings if each[0].fails}
+        """The title and text of each reason for the exit code 1."""
+        if results.errors or not results.tried:
+            title = "the search is incomplete" if results.errors else "no fault was tried"
+            self.failures[title] = "\n".join(results.errors or self._notes())
+
+    def save(self, json_path: Path | None, baseline: Baseline) -> None:
+        """Write the files that the options ask for. A failure to do so becomes part of the report."""
+        self._closing += [*baseline.problems, *[_OUTDATED] * baseline.is_outdated]
+        try:
+            if json_path is not None:
+                json_path.parent.mkdir(parents=True, exist_ok=True)
+                json_path.write_text(json.dumps(self._as_json(), indent=2) + "\n", "utf-8")
+            if baseline.updates and self._results.tried:
+                entries = [entry for case in self._reported for entry in case.entries]
+                self._closing.append(baseline.save(entries, [case.old_entry for case in self._results.cases]))
+                if self._results.is_interrupted or self._results.errors:
+                    self._closing.append("The search has stopped early, so update the baseline again.")
+                for case, *_ in self._findings:
+                    self.failures.pop(_heading(case), None)
+        except OSError as error:
+            self._closing.append(f"A file was not written: {error}")
+            self.failures["a file was not written"] = str(error)
+
+    def __str__(self) -> str:
+        unlisted = [("flaky", case) for case, *_ in self._flaky]
+        unlisted += [("dismissed", case) for case in self._dismissed if self._is_verbose]
+        lines = [
+            f"{word} {case.rule} at {case.site}; replay: {self._replay(case)}" for word, case in unlisted
+        ]
+        ending = [*self._notes(), self._summary(), *self._closing]
+        blocks = [
+            *map(self._block, self._findings),
+            *self._results.errors,
+            "\n".join(lines),
+            "\n".join(ending),
+        ]
+        return printable("\n\n".join(filter(None, blocks)))
+
+    def _block(self, cases: Finding) -> str:
+        case, sites = cases[0], list(dict.fromkeys(each.site for each in cases))
+        if RULES[case.rule].level is Level.WARNING:
+            rows = {"at": ", ".join(self._some(sites)), "example": case.condition}
+        else:
+            rows = {
+                "when": case.condition.removeprefix("when "),
+                "then": "\n".join(case.seen),
+                "output" if self._for_run else "test": _result(case),
+                "events": "\n".join(_shortened(_events(case))),
+                "also at": ", ".join(self._some(sites[1:])),
+            }
+        rows |= {"fix": case.advice, "replay": self._replay(case)}
+        lines = [
+            f"  {name + ':':9}{textwrap.indent(text, ' ' * 11)[11:]}" for name, text in rows.items() if text
+        ]
+        return "\n".join([_heading(case), *lines])
+
+    def _some(self, texts: list[str]) -> list[str]:
+        is_cut = len(texts) > _MOST_LISTED and not self._is_verbose
+        return [*texts[:_MOST_LISTED], f"and {len(texts) - _MOST_LISTED} more"] if is_cut else texts
+
+    def _notes(self) -> Iterator[str]:
+        results = self._results
+        if not results.requests:
+            yield from [] if results.errors else [_NONE_PASSED if results.not_passed else NO_REQUESTS]
+            return
+        if results.unrepeatable:
+            yield "Not searched, because they fail when they are repeated without a fault:"
+            yield from (f"  {line[: 2 * _WIDTH]}" for line in self._some(results.unrepeatable))
+        elif not (results.tried or results.errors or results.is_interrupted):
+            is_cached = self._for_run and DIFFERING in results.not_reached
+            yield CACHED_RESULTS if is_cached else "No fault was tried." if results.not_reached else _NO_POINT
+        if results.untraced:
+            yield f"There was no time to search {counted(results.untraced, 'test')} for races and crashes."
+        if results.breaks:
+            verb = "retries" if 2 * results.retries > results.breaks else "does not retry"
+            verb = f"mostly {verb}" if 0 < results.retries < results.breaks else verb
+            yield (
+                f"The client {verb}: it sent {results.retries} of {counted(results.breaks, 'lost request')}"
+                " again. The results depend on that, so test with your production settings."
+            )
+        # Of the kinds that could not apply, only those matter that other servers would allow.
+        chosen = [kind for kind in results.chosen if not results.points or kind not in _OF_REQUESTS]
+        yield from notes_on(chosen, results.possible, for_run=self._for_run)
+        yield from (f"{count} not reached, because {why}." for why, count in results.not_reached.items())
+        if counts := Counter(case.rule for case in self._dismissed).most_common():
+            listing = (
+                "" if self._is_verbose else f" ({'--faults-json' if self._for_run else '-v'} lists them)"
+            )
+            yield f"Dismissed as expected{listing}: {', '.join(f'{count} {rule}' for rule, count in counts)}."
+
+    def _summary(self) -> str:
+        results, levels = self._results, Counter(case.level for case, *_ in self._findings)
+        found = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
+        known = f"; {len(self._known)} more in the baseline" if self._known else ""
+        tests = f" in {counted(results.tests, 'test')}" * (not self._for_run)
+        left_out = ", ".join(f"{count} {why}" for why, count in results.left_out.items())
+        tried = f"{results.tried} of {counted(results.points, 'point')} tried{tests}"
+        return f"{found}{known}. {tried}{f'; left out: {left_out}' if left_out else ''}."
+
+    def _as_json(self) -> dict[str, Any]:
+        results = self._results
+        lists = {"findings": self._findings, "flaky": self._flaky, "known": self._known}
+        lists["dismissed"] = _grouped(self._dismissed)
+        copied = ("tests", "points", "tried", "breaks", "retries", "not_reached", "left_out")
+        return {
+            **{name: list(map(self._described, groups)) for name, groups in lists.items()},
+            "failed": [case.point for cases in self._findings for case in cases],
+            **{name: getattr(results, name) for name in (*copied, "errors", "unrepeatable")},
+            "not_applicable": [
+                kind for kind in dict.fromkeys(results.chosen) if kind not in results.possible
+            ],
+        }
+
+    def _described(self, cases: Finding) -> dict[str, Any]:
+        return {
+            **{name: getattr(cases[0], name) for name in _PUBLIC},
+            "replay": self._replay(cases[0]),
+            "runs": [
+                {"test": each.test, "point": each.point, "site": each.site, "entry": each.entries[0]}
+                for each in cases
+            ],
+        }
+
+
+def _grouped(cases: Iterable[Case]) -> list[Finding]:
+    """Errors come first, in the order of the rules."""
+    groups: dict[str, Finding] = {}
+    for case in sorted(cases, key=lambda case: (not case.fails, not case.is_confirmed, case.effort)):
+        groups.setdefault(case.group, []).append(case)
+    return sorted(
+        groups.values(), key=lambda each: (each[0].level, [*RULES].index(each[0].rule), _padded(each[0].site))
+    )
+
+
+def _padded(site: str) -> str:
+    path, _, line = site.rpartition(":")
+    return f"{path}:{line:>6}"
+
+
+def _heading(case: Case) -> str:
+    rule = RULES[case.rule]
+    place = f" at {case.site}{f', in {case.function}' if case.function else ''}" * (rule.level is Level.ERROR)
+    return f"{case.level} {rule.name}: {rule.title}{place}"
+
+
+def _events(case: Case) -> list[str]:
+    if case.point.startswith(Fault.OUTAGE.kind):
+        return []  # Their times would mislead, because the client's pauses were skipped.
+    _request, *events = case.story or [""]
+    return [line.strip() for line in events if not line.endswith(" is stopped")]
+
+
+def _result(case: Case) -> str:
+    lines = [line[:_WIDTH] + "..." * (len(line) > _WIDTH) for line in _shortened(case.text.splitlines())]
+    return "\n".join([f"fails at {case.line}", *lines] if case.line else lines)
+
+
+def _shortened(lines: list[str]) -> list[str]:
+    half = _MOST_LINES // 2
+    return lines if len(lines) <= _MOST_LINES else [*lines[:half], "...", *lines[1 - half :]]
