@@ -23,7 +23,8 @@ from benchmarks.report import machine
 from benchmarks.side_by_side import runs_option
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.finders.faults import KINDS
-from pyredis_cluster.finders.plan.sampling import Point, points_of
+from pyredis_cluster.finders.plan.sampling import points_of
+from pyredis_cluster.finders.points import Point
 from pyredis_cluster.testing.finding.fault_block import injecting
 
 _PYTEST = "-m pytest -q -p no:cacheprovider -p pytest_asyncio.plugin -p pyredis_cluster.testing.plugin"
@@ -98,7 +99,7 @@ def _measure_faults(runs: int) -> None:
         with hosted as servers:
             with injecting(None, None) as counted:
                 _write_and_read(servers)
-            for point, _ in points_of(counted.requests[:1], KINDS):
+            for point, _ in points_of(counted.record().requests[:1], KINDS):
                 pairs = [(_run_s(servers, None), _run_s(servers, point)) for _ in range(runs)]
                 wall_s, cpu_s = (statistics.median(on[at] - off[at] for off, on in pairs) for at in (0, 1))
                 rows[point.fault.name.lower()][column] = f"{wall_s:.3f} ({cpu_s:.3f})"

@@ -19,6 +19,7 @@ _HEAD: Final = "# Known findings of pyredis-cluster: a rule and a function."
 _OLD_HEAD: Final = "# Known findings of pyredis-cluster: a rule or a kind of fault, and a function."
 _COMMENT: Final = re.compile(r"(?:^|\s)[#;].*")
 _FUNCTION: Final = re.compile(r"(.+\.py\w?) ?:: ?([\w.<>]+)(?:\(\))?")
+_was_test_name = re.compile(r"test.*|.*_test\.py").fullmatch
 _is_file_alone = re.compile(r"\S+\.py\b").match
 
 
@@ -94,6 +95,21 @@ class Baseline:
         """Whether the file has this entry."""
         found = _Entry.of(entry)
         return any(each.name == found.name and each.is_at(found) for each in self._entries)
+
+    def had(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
+        """Whether an outdated file lists a request by its command, or by a function that wraps all commands.
+
+        The version that wrote it did so wherever it could not find the real call site.
+        """
+        shapes = [f"{each.subject} " for each in self._entries if each.name == name and not each.path]
+        return self.is_outdated and (
+            any(shape.startswith(f"{command} ") for shape in shapes)
+            or any(self.has(f"{name} {each}") for each in wrappers if each)
+        )
+
+    def took_for_test(self, entry: str) -> bool:
+        """Whether the file is from a version that took the code of this entry for a part of the tests."""
+        return self.is_outdated and any(map(_was_test_name, _Entry.of(entry).path.split("/")[-2:]))
 
     def save(self, entries: Iterable[str], superseded: Iterable[str] = ()) -> str:
         """Add entries, and remove `superseded` ones. Returns a line for the report. Raises OSError."""

@@ -10,7 +10,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.finders.project import PROJECT, Role
+from pyredis_cluster.finders.project import PROJECT, Place, Role
 from pyredis_cluster.finders.senders import Stack, connections_in, senders_of
 from pyredis_cluster.version import TOOL_NAME
 
@@ -26,9 +26,9 @@ class Caller(NamedTuple):
 
     `line` is the innermost line outside of installed packages, such as `shop.py:31`. `source` is the same,
     unless a test calls an installed package: that is then the application, and has the line. `function` is
-    the function of `source`, such as `shop.py::Cart.pay`. `origin` is the line of the test, which the
-    requests of one call of the application share. `is_own` tells that the test or its set-up sends the
-    request, and not the application.
+    the function of `source`, such as `shop.py::Cart.pay`. The requests of one call share their `origin`: the
+    line of the test, or in another thread or task its outermost function. `is_own` tells that the test or
+    its set-up sends the request, and not the application.
     """
 
     line: str = ""
@@ -42,10 +42,17 @@ class Caller(NamedTuple):
     """Whether `source` is in a file of the suite. An application that a fixture starts is not."""
     path: Sequence[tuple[str, str]] = ()
     """The lines and functions of the application from the test down to `source`."""
+    wrapper: str = ""
+    """The project's function that wraps all commands, such as an `execute_command`, if there is one."""
     client: str = ""
     """The class of the connection, if the next two settings of it are known."""
     timeout_s: float | None = None
     has_keepalive: bool = False
+
+    @property
+    def place(self) -> Place | None:
+        """The call site, if it is known."""
+        return Place(self.source, self.function) if self.source else None
 
     @property
     def called(self) -> str:
@@ -79,14 +86,26 @@ def caller_among(stacks: Iterable[Stack]) -> Caller:
     return callers[0] if len({each.source for each in callers}) == 1 else UNKNOWN
 
 
+def common_place(first: Caller, second: Caller) -> Place | None:
+    """The innermost function that contains two call sites, at the line that leads to the first."""
+    place = first.place
+    for (line, function), (other_line, other) in zip(first.path, second.path, strict=False):
+        if function == other:
+            place = Place(line, function)
+        if line != other_line:
+            break
+    return place
+
+
 def _caller_in(stack: Stack) -> Caller:
-    frames = _own_frames(_outside_wrappers(stack))
+    frames, with_wrappers = _own_frames(_outside_wrappers(stack)), _own_frames(stack)
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
-        frames = _own_frames(stack)
+        frames = with_wrappers
     if not frames:
         return UNKNOWN
     users = [frame for frame in frames if PROJECT.file_of(frame).is_users]
     source = users[0] if users and not _is_test(users[0]) else frames[0]
+    wrappers = [each for each in with_wrappers[: -len(frames)] if _kind_of(each) == _kind_of(source)]
     origin = next(filter(_is_test, users), (users or frames)[-1])
     test, _, phase = os.environ.get("PYTEST_CURRENT_TEST", " (call)").rpartition(" ")
     is_set_up = phase != "(call)" or any(
@@ -96,19 +115,23 @@ def _caller_in(stack: Stack) -> Caller:
         PROJECT.line_of(users[0]) if users else "",
         PROJECT.line_of(source),
         PROJECT.function_of(source),
-        PROJECT.line_of(origin),
+        PROJECT.line_of(origin) if _is_in_tests(origin) else PROJECT.function_of(origin),
         _is_test(source) or is_set_up,
         test,
         _is_in_tests(source),
-        [(PROJECT.line_of(each), PROJECT.function_of(each)) for each in _path_to(source, frames)],
+        tuple(map(Place.of, _path_to(source, frames))),
+        PROJECT.function_of(wrappers[0]) if wrappers else "",
         *_settings_in(stack),
     )
 
 
 def _path_to(source: FrameType, frames: Stack) -> Stack:
-    _, *kind = PROJECT.file_of(source)
     outer = takewhile(lambda frame: not _is_test(frame), frames[frames.index(source) + 1 :])
-    return [source, *(frame for frame in outer if [*PROJECT.file_of(frame)[1:]] == kind)][::-1]
+    return [source, *(frame for frame in outer if _kind_of(frame) == _kind_of(source))][::-1]
+
+
+def _kind_of(frame: FrameType) -> tuple[Role, bool]:
+    return PROJECT.file_of(frame)[1:]
 
 
 def _own_frames(stack: Stack) -> Stack:
@@ -118,7 +141,7 @@ def _own_frames(stack: Stack) -> Stack:
 def _outside_wrappers(stack: Stack) -> Stack:
     """The frames outside of any code that wraps all commands, such as a subclass's `execute_command`."""
     begin, inner = 0, ""
-    for at, frame in enumerate(stack if not PROJECT.has_old_baseline else ()):
+    for at, frame in enumerate(stack):
         name = frame.f_code.co_name
         if PROJECT.file_of(frame).role is Role.CLIENT:
             begin, inner = at if ".commands" in frame.f_globals["__name__"] else begin, name

@@ -5,16 +5,24 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
 from typing import Final, Generic, NamedTuple, TypeVar
 
-from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.plan.sampling import Point
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.record.failures import Failure, Run
+from pyredis_cluster.finders.points import (
+    DIFFERING,
+    Obstacle,
+    Point,
+)
+from pyredis_cluster.finders.record.failures import (
+    Failure,
+)
+from pyredis_cluster.finders.record.runs import Call, Run
+from pyredis_cluster.finders.report.results import Suspect, Tally
 
-DIFFERING: Final = "the requests differ from run to run"
-UNREPEATABLE: Final = "the test fails when it is repeated without a fault"
+UNREPEATABLE: Final = Obstacle(
+    "because the test fails when it is repeated without a fault", "Reset the test's state in a fixture."
+)
+_BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget.")
 
 
 class Trial(NamedTuple):
@@ -28,35 +36,14 @@ class Trial(NamedTuple):
     point: Point | None
     limit_s: float
     is_follow_up: bool = False
-    normal: Run | None = None
-    """The traced run in which the calls of a `concurrent_call` are found."""
+    calls: tuple[Call, ...] = ()
+    """The pair of a `concurrent_call`."""
 
 
 Execute = Callable[[Trial], Awaitable[Run]]
 
 
-@dataclass(kw_only=True)
-class Suspect:
-    """A run that a policy reports. The engine confirms one of each `group` that `needs_proof`."""
-
-    group: str
-    needs_proof: bool = True
-    is_confirmed: bool = False
-    is_flaky: bool = False
-    is_void: bool = False
-    """Whether the test has failed without a fault, too."""
-
-
 _S = TypeVar("_S", bound=Suspect)
-
-
-@dataclass
-class Tally:
-    """How many points were tried, and why the others were not."""
-
-    tried: int = 0
-    not_reached: Counter[str] = field(default_factory=Counter)
-    left_out: Counter[str] = field(default_factory=Counter)
 
 
 class Engine(ABC, Generic[_S]):
@@ -80,15 +67,15 @@ class Engine(ABC, Generic[_S]):
         """A value that the steps share which would hang alike."""
 
     @abstractmethod
-    async def reason_to_skip(self, step: Step, hangs: int, execute: Execute) -> str:
-        """Why a step is left out, after so many `hangs` like its own; empty if it is to be tried."""
+    async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
+        """Why a step is left out, after so many `hangs` like its own; None if it is to be tried."""
 
     @abstractmethod
     async def judge(self, step: Step, run: Run, execute: Execute) -> _S | None:
         """Count the first run of a step. Returns what is to be reported of it."""
 
     @abstractmethod
-    def shows_again(self, suspect: _S, step: Step, run: Run) -> bool:
+    async def shows_again(self, suspect: _S, step: Step, run: Run, execute: Execute) -> bool:
         """Whether the second run of a step confirms the first."""
 
     def claim_of(self, suspect: _S) -> object:
@@ -98,31 +85,35 @@ class Engine(ABC, Generic[_S]):
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
         """Try steps until none is left, and call `advance` after each. Several calls may run at once."""
         for step in self._waiting:
-            if reason := await self._reason_against(step, execute):
-                self.tally.left_out[reason] += 1
+            if obstacle := await self._obstacle_for(step, execute):
+                self.tally.left_out[obstacle.reason] += 1
+                self.tally.skip(step.functions, step.point.fault.kind, obstacle)
             else:
-                self._budget -= step.point.fault is not Fault.APP_CRASH  # That needs no run.
+                self._budget -= step.needs_run
                 await self._try(step, execute)
             advance()
 
-    async def _reason_against(self, step: Step, execute: Execute) -> str:
-        reason = ""
+    async def _obstacle_for(self, step: Step, execute: Execute) -> Obstacle | None:
+        obstacle = None
         if self._budget > 0 and step.test not in self.unrepeatable:
-            reason = await self.reason_to_skip(step, self._hangs[self.hang_of(step)], execute)
+            obstacle = await self.obstacle_for(step, self._hangs[self.hang_of(step)], execute)
         if step.test in self.unrepeatable:
-            return f"because {UNREPEATABLE}"
-        return reason or "beyond the budget" * (self._budget <= 0)
+            return UNREPEATABLE
+        return obstacle or (_BEYOND_BUDGET if self._budget <= 0 else None)
 
     async def _try(self, step: Step, execute: Execute) -> None:
         run = await self.run(step, execute)
-        if run.hit is None and step.point.exact and not (run.obstacle or run.failure):  # as with random keys
-            step = step._replace(point=step.point._replace(exact=None))
+        if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
+            step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
             run = await self.run(step, execute)
         self._hangs[self.hang_of(step)] += bool(run.failure and run.failure.is_endless)
         if run.hit is None:
-            self.tally.not_reached[run.obstacle or DIFFERING] += 1
+            obstacle = run.injection.obstacle or DIFFERING
+            self.tally.not_reached[obstacle.reason] += 1
+            self.tally.skip(step.functions, step.point.fault.kind, obstacle)
         else:
             self.tally.tried += 1
+            self.tally.checked.update((each, step.point.fault.kind) for each in step.functions)
         if suspect := await self.judge(step, run, execute):
             self.suspects.append(suspect)
             if suspect.needs_proof and self.claim_of(suspect) not in self._confirmed:
@@ -131,7 +122,7 @@ class Engine(ABC, Generic[_S]):
     async def _confirm(self, suspect: _S, step: Step, execute: Execute) -> None:
         if (await self.control(step.test, execute)).failure is not None:
             suspect.is_void = True
-        elif self.shows_again(suspect, step, await self.run(step, execute)):
+        elif await self.shows_again(suspect, step, await self.run(step, execute), execute):
             suspect.is_confirmed = True
             self._confirmed.add(self.claim_of(suspect))
         else:
@@ -139,7 +130,7 @@ class Engine(ABC, Generic[_S]):
 
     async def run(self, step: Step, execute: Execute) -> Run:
         """Run the test of a step with its fault."""
-        return await execute(Trial(step.test, step.point, self.limit_s(step.test, step)))
+        return await execute(Trial(step.test, step.point, self.limit_s(step.test, step), calls=step.calls))
 
     async def control(self, test: Test, execute: Execute) -> Run:
         """Run a test without a fault. If it fails, it gets no more faults."""

@@ -1,47 +1,176 @@
-"""The kinds of faults: their names in options, their texts in reports, and what each needs."""
+"""The faults that can be injected, each declared with all its properties."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
-from enum import Enum
+from collections.abc import Iterable, Sequence
+from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
+
+OUTAGE_S: Final = 10.0
+
+
+class Trait(Flag):
+    """The properties by which plans and rules tell faults apart."""
+
+    NONE = 0
+    DEFAULT = auto()
+    """The strict mode tries it if the user names no kinds. Tests that survive these must stay green."""
+    OPT_IN = auto()
+    """The search tries it only on request, because most applications accept the risk."""
+    OF_CALL = auto()
+    """It happens to a call of the application, not to the servers. Only the search has it."""
+    OF_NODES = auto()
+    """It stops a node or changes its role, replication or slots, and so clashes with a test's own faults."""
+    ANY_TIME = auto()
+    """It can happen at each `When`."""
+    CUTS = auto()
+    """The client's connection no longer works afterwards."""
+    UNANSWERED = auto()
+    """The request runs, but the client does not learn that in time."""
+    SILENT = auto()
+    """It drops packets."""
+    SLOW = auto()
+    """Its runs wait in real time, for the fault or for a client's timeout."""
+    TIMED = auto()
+    """It lasts for up to the configured duration of an outage."""
+
+
+class Need(NamedTuple):
+    """What a fault requires, and the options of `run` and of Python that provide it, if there are any."""
+
+    what: str
+    for_run: str = ""
+    for_python: str = ""
+
+
+_SUCCESSOR: Final = Need(
+    "a replica that takes over",
+    "a cluster of three primaries, --sentinels, or --standalone --replicas 1 --endpoint",
+    "redis_cluster or redis_sentinel",
+)
+_SLOT: Final = Need("a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster")
+_ENDPOINT: Final = Need(
+    "an endpoint that keeps connections open after a failover",
+    "--standalone --replicas 1 --endpoint",
+    "the marker redis_sentinel(sentinels=0, endpoint=True)",
+)
+IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
+BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
+_NEW_PRIMARY: Final = "Ask for the primary again after an error."
+_REDIRECT: Final = "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN."
+_DOWN: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
 
 
 class Fault(Enum):
-    """The faults that can be injected. The value is the text for reports, with `{}` for the request.
+    """A fault. In its `text`, `{}` stands for the request and `{when}` for a `When`.
 
-    `{when}` is "just before", or the text of another `When`.
+    `advice` is shown for a failure whose cause no rule names.
     """
 
-    LOST_REQUEST = "{} is lost before it runs"
-    LOST_REPLY = "the reply to {} is lost"
-    LOST_WRITE = "{} is acknowledged, but the primary dies before a replica has it"
-    KILL = "the primary dies just before {} and is replaced"
-    FAILOVER = "a planned failover comes just before {}"
-    RESHARD_HALF = "the slot of {} is half-way to another node"
-    RESHARD_MOVED = "the slot of {} has just moved"
-    STALE_READ = "{} is answered by a replica that is behind"
-    RESTART = "the server restarts {when} {}"
-    OUTAGE = "an outage begins {when} {}"
-    DEAD = "the primary dies for good {when} {}"
-    FROZEN = "the primary and its port fall silent for good {when} {}"
-    BLACK_HOLE = "the connection falls silent {when} {}"
-    LATE_REPLY = "the reply to {} comes late"
-    READONLY = "the endpoint moves just before {} and the connection stays on the old primary"
-    EXPIRY = "a key expires just before {}"
-    RACE = "{} waits until another connection has used its key"
-    REORDERED = "the reply to {} has another order, or other pages"
-    CONCURRENT_CALL = "the call that begins with {} overlaps with another call"
-    APP_CRASH = "the application dies just before {}"
+    LOST_REQUEST = "{} is lost before it runs", Trait.DEFAULT | Trait.CUTS, BROKEN
+    LOST_REPLY = (
+        "the reply to {} is lost",
+        Trait.DEFAULT | Trait.CUTS | Trait.UNANSWERED,
+        "The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
+    )
+    LOST_WRITE = (
+        "{} is acknowledged, but the primary dies before a replica has it",
+        Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
+        "Send WAIT on the connection of the write, and repeat both if no replica has it.",
+        _SUCCESSOR,
+    )
+    KILL = (
+        "the primary dies just before {} and is replaced",
+        Trait.DEFAULT | Trait.OF_NODES | Trait.CUTS,
+        _NEW_PRIMARY,
+        _SUCCESSOR,
+    )
+    FAILOVER = (
+        "a planned failover comes just before {}",
+        Trait.DEFAULT | Trait.OF_NODES,
+        _NEW_PRIMARY,
+        _SUCCESSOR,
+    )
+    RESHARD_HALF = (
+        "the slot of {} is half-way to another node",
+        Trait.DEFAULT | Trait.OF_NODES,
+        _REDIRECT,
+        _SLOT,
+    )
+    RESHARD_MOVED = "the slot of {} has just moved", Trait.DEFAULT | Trait.OF_NODES, _REDIRECT, _SLOT
+    STALE_READ = (
+        "{} is answered by a replica that is behind",
+        Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
+        "Read your own writes from the primary.",
+        Need("a client that reads its writes from a replica"),
+    )
+    RESTART = "the server restarts {when} {}", _DOWN, BROKEN
+    OUTAGE = (
+        "an outage begins {when} {}",
+        _DOWN | Trait.SLOW | Trait.TIMED,
+        "Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
+    )
+    DEAD = "the primary dies for good {when} {}", _DOWN, _NEW_PRIMARY, _SUCCESSOR
+    FROZEN = (
+        "the primary and its port fall silent for good {when} {}",
+        _DOWN | Trait.SILENT | Trait.SLOW,
+        _NEW_PRIMARY,
+        _SUCCESSOR,
+    )
+    BLACK_HOLE = (
+        "the connection falls silent {when} {}",
+        Trait.ANY_TIME | Trait.CUTS | Trait.SILENT | Trait.SLOW,
+        "Close a connection after a timeout. " + BROKEN,
+    )
+    LATE_REPLY = (
+        "the reply to {} comes late",
+        Trait.UNANSWERED | Trait.SLOW | Trait.TIMED,
+        "Close a connection whose reply you no longer wait for.",
+    )
+    READONLY = (
+        "the endpoint moves just before {} and the connection stays on the old primary",
+        Trait.OF_NODES,
+        "Close the connection after READONLY, and try again.",
+        _ENDPOINT,
+    )
+    EXPIRY = (
+        "a key expires just before {}",
+        Trait.NONE,
+        "Do not check first and act later: use one command, MULTI or a script.",
+        Need("a request for a key with a TTL"),
+    )
+    RACE = (
+        "{} waits until another connection has used its key",
+        Trait.SLOW,
+        "Use INCR, SET NX, WATCH or a script instead of GET and SET.",
+        Need("two connections that use one key"),
+    )
+    REORDERED = (
+        "the reply to {} has another order, or other pages",
+        Trait.NONE,
+        "Sort. Scan until the cursor is 0, and collect into a set.",
+        Need("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
+    )
+    CONCURRENT_CALL = (
+        "the call that begins with {} overlaps with another call",
+        Trait.OF_CALL,
+        "",
+        Need("a pytest test with a call that reads a key and then sends another request"),
+    )
+    APP_CRASH = "the application dies just before {}", Trait.OF_CALL, "", Need("a call with two writes")
 
-    @property
-    def kind(self) -> str:
-        """The name of the fault in options. Both resharding faults have the name `reshard`."""
-        return "reshard" if self.name.startswith("RESHARD") else self.name.lower()
+    def __init__(self, text: str, traits: Trait, advice: str, need: Need | None = None) -> None:
+        self.text, self.advice, self.need, self._traits = text, advice, need, traits
+        self.kind: str = "reshard" if self.name.startswith("RESHARD") else self.name.lower()
+        """The name of the fault in options."""
+
+    def has(self, trait: Trait) -> bool:
+        """Whether the fault has this property."""
+        return trait in self._traits
 
 
 class When(Enum):
-    """When a fault strikes, seen from its request. The value is the text for reports."""
+    """When a fault happens, relative to its request. The value is the text for reports."""
 
     BEFORE = "just before"
     AFTER = "just after the reply to"
@@ -50,60 +179,15 @@ class When(Enum):
     """The request has blocked, or has subscribed."""
 
 
-CALL_KINDS: Final = (Fault.CONCURRENT_CALL.kind, Fault.APP_CRASH.kind)
-"""The kinds that happen to the application's calls instead of the servers. Only the search has them."""
-ALL_KINDS: Final = tuple(dict.fromkeys(fault.kind for fault in Fault if fault.kind not in CALL_KINDS))
-KINDS: Final = ALL_KINDS[: ALL_KINDS.index("restart")]
-"""The kinds that are tried if the user names none. Tests that survive these must stay green."""
-
-OUTAGE_S: Final = 10.0
-
-AT_ANY_TIME: Final = frozenset({Fault.RESTART, Fault.OUTAGE, Fault.DEAD, Fault.FROZEN, Fault.BLACK_HOLE})
-"""The faults that can have each `When`."""
-SLOW: Final = frozenset({Fault.OUTAGE, Fault.FROZEN, Fault.BLACK_HOLE, Fault.LATE_REPLY, Fault.RACE})
-"""The faults whose runs wait in real time, for the fault or for a client's timeout."""
-SILENT: Final = frozenset({Fault.FROZEN, Fault.BLACK_HOLE})
-"""The faults that drop packets."""
-OF_NODES: Final = frozenset(
-    {
-        *(Fault.RESTART, Fault.OUTAGE, Fault.KILL, Fault.DEAD, Fault.FROZEN, Fault.FAILOVER, Fault.READONLY),
-        *(Fault.LOST_WRITE, Fault.STALE_READ, Fault.RESHARD_HALF, Fault.RESHARD_MOVED),
-    }
-)
-"""The faults that stop a node or change its role, replication or slots. They clash with a test's own."""
+def kinds_with(trait: Trait) -> tuple[str, ...]:
+    """The names of the faults that have a property."""
+    return tuple(dict.fromkeys(fault.kind for fault in Fault if fault.has(trait)))
 
 
-class Need(NamedTuple):
-    """What some kinds need, and how to get that from `run` and in Python; empty if no option gives it."""
-
-    kinds: tuple[str, ...]
-    what: str
-    for_run: str = ""
-    for_python: str = ""
-
-
-_NEEDS: Final = (
-    Need(
-        ("lost_write", "kill", "failover", "dead", "frozen"),
-        "a replica that takes over",
-        "a cluster of three primaries, --sentinels, or --standalone --replicas 1 --endpoint",
-        "redis_cluster or redis_sentinel",
-    ),
-    Need(("reshard",), "a key in a cluster", "neither --standalone nor --sentinels", "redis_cluster"),
-    Need(("stale_read",), "a client that reads its writes from a replica"),
-    Need(
-        ("readonly",),
-        "an endpoint that keeps connections open after a failover",
-        "--standalone --replicas 1 --endpoint",
-        "the marker redis_sentinel(sentinels=0, endpoint=True)",
-    ),
-    Need(("expiry",), "a request for a key with a TTL"),
-    Need(("race",), "two connections that use one key"),
-    Need(("reordered",), "a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
-    Need(("concurrent_call",), "a pytest test with a call that reads a key and then sends another request"),
-    Need(("app_crash",), "a call with two writes"),
-)
-_NEEDS_WRITE: Final = Need(("lost_write",), "a request that changes data")
+KINDS: Final = kinds_with(Trait.DEFAULT)
+CALL_KINDS: Final = kinds_with(Trait.OF_CALL)
+ALL_KINDS: Final = tuple(kind for kind in kinds_with(Trait.NONE) if kind not in CALL_KINDS)
+"""All kinds of the strict mode."""
 
 
 def split_kinds(text: str) -> list[str]:
@@ -124,21 +208,8 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     return ALL_KINDS if "all" in kinds else kinds or KINDS
 
 
-def unmet_needs(chosen: Iterable[str], possible: Collection[str]) -> list[Need]:
-    """The needs of the `chosen` kinds that are not `possible` at any request, each with only those kinds."""
-    missing, needs = set(chosen).difference(possible), []
-    for need in (_NEEDS_WRITE, *_NEEDS) if "dead" in possible else _NEEDS:
-        if kinds := tuple(kind for kind in need.kinds if kind in missing):
-            needs.append(need._replace(kinds=kinds))
-            missing.difference_update(kinds)
-    return needs
-
-
-def need_lines(needs: Iterable[Need], *, for_run: bool) -> list[str]:
-    """For each need, a line that names its kinds, and the option that would let them apply."""
-    lines = []
-    for need in needs:
-        option = need.for_run if for_run else need.for_python
-        line = f"Not tried: {', '.join(need.kinds)}. Requires {need.what}."
-        lines.append(f"{line} Use {option}." if option else line)
-    return lines
+def search_kinds(names: Sequence[str]) -> tuple[str, ...]:
+    """The kinds that these names choose for a search. Raises ValueError for an unknown name."""
+    checked_kinds(name for name in names if name not in CALL_KINDS)
+    every, opt_in = (*ALL_KINDS, *CALL_KINDS), kinds_with(Trait.OPT_IN)
+    return every if "all" in names else tuple(names or (kind for kind in every if kind not in opt_in))

@@ -18,17 +18,16 @@ from typing import Final, NamedTuple
 import pyredis_cluster
 
 CLIENT_LIBRARIES: Final = frozenset({"redis", "valkey", "coredis", "aioredis", "glide", "glide_shared"})
-_RUNNERS: Final = frozenset({"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster"})
+_RUNNERS: Final = frozenset({"_pytest", "pluggy", "pytest_asyncio", "pyredis_cluster", "anyio", "uvloop"})
 _TEST_FOLDERS: Final = frozenset({"test", "tests"})
 _is_test_name = re.compile(r"(tests?|test_.*|.*_test)\.py").fullmatch
-_was_test_name = re.compile(r"test.*|.*_test\.py").fullmatch
 
 
 class Role(IntEnum):
     """Whose code a frame runs, in the order in which a test's call reaches Redis."""
 
     MACHINERY = 0
-    """Python itself, or a test runner."""
+    """Python itself, an event loop, or a test runner."""
     TEST = 1
     """A test function, or conftest.py."""
     HELPER = 2
@@ -55,8 +54,6 @@ class Project:
         self._collected: set[str] = set()
         self.test_names: set[str] = set()
         """The names of the test functions that pytest has collected."""
-        self.has_old_baseline = False
-        """Whether call sites must get the names that they have in an outdated baseline."""
 
     @contextlib.contextmanager
     def at(self, root: Path) -> Iterator[None]:
@@ -112,8 +109,6 @@ class Project:
 
     def _is_named_like_tests(self, name: str) -> bool:
         parts = name.split(os.sep)[-2:]
-        if self.has_old_baseline:
-            return any(map(_was_test_name, parts))
         return parts[0] in _TEST_FOLDERS or (not self._root and bool(_is_test_name(parts[-1])))
 
     def _name_of(self, path: str) -> str:
@@ -123,6 +118,18 @@ class Project:
             if path.startswith(prefix := os.path.join(os.path.normpath(folder), "")):
                 return path.removeprefix(prefix)
         return path
+
+
+class Place(NamedTuple):
+    """A line such as `shop.py:31`, and its function, such as `shop.py::Cart.pay`."""
+
+    line: str
+    function: str
+
+    @classmethod
+    def of(cls, frame: FrameType, line: int = 0) -> Place:
+        """A line of a frame's function; by default the current one."""
+        return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
 
 
 def package_of(frame: FrameType) -> str:

@@ -12,20 +12,16 @@ import socket
 from typing import Final
 
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, caller_of
-from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.server import real_time
 
 VARIABLE: Final = "PYREDIS_CLUSTER_CALLERS"
-_OLD: Final = b"old "
-"""Begins a question whose answer must fit an outdated baseline."""
-_PATIENCE_S: Final = 1.0
+_TIMEOUT_S: Final = 1.0
 
 
 class RemoteCallers:
     """The asking end. `variables` must be in the environment of the command."""
 
-    def __init__(self, *, has_old_baseline: bool = False) -> None:
-        self._prefix = _OLD * has_old_baseline
+    def __init__(self) -> None:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._listener.setblocking(False)
         self._peers: list[socket.socket] = []
@@ -38,8 +34,8 @@ class RemoteCallers:
                 self._peers.append(self._listener.accept()[0])
         for peer in self._peers.copy():
             try:
-                peer.settimeout(_PATIENCE_S)
-                peer.sendall(self._prefix + address.encode() + b"\n")
+                peer.settimeout(_TIMEOUT_S)
+                peer.sendall(address.encode() + b"\n")
                 with peer.makefile("rb") as answers:
                     caller = Caller(*json.loads(answers.readline()))
             except (OSError, ValueError, TypeError):  # The process has ended, or stands still.
@@ -63,8 +59,7 @@ def answer_questions(port: int) -> None:
     def answer() -> None:
         with contextlib.suppress(OSError), connection, connection.makefile("rb") as questions:
             for address in questions:
-                PROJECT.has_old_baseline = address.startswith(_OLD)
-                caller = caller_of(address.removeprefix(_OLD).decode().strip())
+                caller = caller_of(address.decode().strip())
                 connection.sendall(json.dumps(caller).encode() + b"\n")
 
     try:

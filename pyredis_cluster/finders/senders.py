@@ -83,7 +83,7 @@ def _port_in(stack: Stack) -> str:
             name = holder.getsockname() if _is_socket(holder) else holder.get_extra_info("sockname")
             if isinstance(name, tuple):
                 return str(name[1])
-            if name is not None and not PROJECT.has_old_baseline:
+            if name is not None:
                 return _UNIX_PORT
     return ""
 
@@ -114,7 +114,7 @@ def _frames_of(task: asyncio.Task[Any]) -> Stack:
 
 def _generator_behind(awaited: object) -> Any:
     """The asynchronous generator whose next step this is. Such a step has no attribute that leads to it."""
-    if PROJECT.has_old_baseline or not type(awaited).__name__.startswith(("async_generator_", "anext_")):
+    if not type(awaited).__name__.startswith(("async_generator_", "anext_")):
         return None
     inner = gc.get_referents(awaited)[0]
     return inner if inspect.isasyncgen(inner) else _generator_behind(inner)

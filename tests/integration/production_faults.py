@@ -16,8 +16,8 @@ import threading
 import time
 
 from pyredis_cluster import SentinelGroup, Server
-from pyredis_cluster.finders.plan.sampling import parse_point
-from pyredis_cluster.finders.strict import Choice
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import parse_point
 from pyredis_cluster.testing.finding.fault_block import injecting
 from tests.support.nodes import started
 from tests.support.program import wait_until

@@ -144,10 +144,16 @@ DEPLOYMENT_ROOMS = (
 """The packages and modules of `deployment/`, in the same way."""
 
 FINDER_ROOMS = (
-    ("names",),
-    ("bug_search", "cluster_check"),
-    ("baseline", "races"),
-    ("fault_runs", "remote_callers"),
+    ("names", "race_search", "search", "strict"),
+    ("cluster_check", "engine"),
+    ("report",),
+    ("judge",),
+    ("inject",),
+    ("plan",),
+    ("baseline", "record", "remote_callers"),
+    ("frameworks",),
+    ("points", "values"),
+    ("faults",),
     ("callers",),
     ("senders",),
     ("project",),

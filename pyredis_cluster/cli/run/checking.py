@@ -20,7 +20,7 @@ async def run_checked(
     new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: str | None, suite: Suite
 ) -> int:
     """Run the command, and print the report. Returns its exit code, or 1 if only the check fails."""
-    with with_callers(suite, has_old_baseline=baseline.is_outdated) as (asking, locate):
+    with with_callers(suite) as (asking, locate):
         checker = new_checker(locate)
         fleet = cast("LocalFleet", suite.nodes.fleet)
         fleet.set_interceptors((checker,))

@@ -10,20 +10,25 @@ from pathlib import Path
 from pyredis_cluster.cli.run.runner import InterruptedRunError, Runner
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.finders.plan.sampling import Point
-from pyredis_cluster.finders.strict import Campaign, Choice, condition_of
-from pyredis_cluster.server import real_time
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import (
+    Point,
+)
+from pyredis_cluster.finders.report.texts import (
+    condition_of,
+    listener_text,
+)
+from pyredis_cluster.finders.strict import Campaign
 
 
 async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None, suite: Suite) -> int:
     """Run the command undisturbed, and then with each fault. Returns the exit code. Raises UpError."""
     _write(json_path, "")  # A wrong path fails now, and no earlier report stays.
-    began_s = real_time.monotonic()
     first, exit_code = await runner.injecting(suite, None, run_once)
     if exit_code:
         complain("The command fails without a fault, so no faults were tried.")
         return exit_code
-    campaign = Campaign(choice, first, real_time.monotonic() - began_s)
+    campaign = Campaign(choice, first)
 
     async def work(own: Suite, advance: Callable[[], object]) -> None:
         await campaign.work(partial(runner.quietly, own), advance)
@@ -54,5 +59,5 @@ async def replay(runner: Runner, point: Point, suite: Suite) -> int:
     """
     run, exit_code = await runner.injecting(suite, point, run_once)
     outcome = f"The command {'fails' if exit_code else 'passes'} {condition_of(run)}"
-    complain("\n  ".join([outcome, *map(str, run.waiters)]))
+    complain("\n  ".join([outcome, *map(listener_text, run.injection.listeners)]))
     return exit_code or int(run.hit is None)

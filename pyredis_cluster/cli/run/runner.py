@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Awaitable, Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
@@ -20,9 +20,16 @@ from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.sampling import Point
-from pyredis_cluster.finders.record.failures import Failure, Run, Verdict, without_varying
+from pyredis_cluster.finders.points import (
+    Point,
+)
+from pyredis_cluster.finders.record.failures import (
+    Failure,
+    Verdict,
+    without_varying,
+)
 from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
+from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -48,7 +55,7 @@ class Runner:
     outage_s: float
     allowed_codes: Collection[int] = ()
     jobs: int = 1
-    copies_keys: bool = False
+    is_detailed: bool = False
 
     async def injecting(
         self,
@@ -69,7 +76,7 @@ class Runner:
             outage_s=self.outage_s,
             finds_lines=locate is not None,
             locate=locate,
-            copies_keys=self.copies_keys,
+            is_detailed=self.is_detailed,
             is_follow_up=is_follow_up,
         )
         fleet.set_interceptors((injector,))
@@ -78,9 +85,9 @@ class Runner:
         finally:
             await injector.end()
             fleet.set_interceptors(())
-        if injector.run.own_error is not None:
-            raise injector.run.own_error
-        return injector.result(), exit_code
+        if injector.own_error is not None:
+            raise injector.own_error
+        return injector.record(), exit_code
 
     async def quietly(self, suite: Suite, trial: Trial, usual: Collection[str] | None = None) -> Run:
         """Reset the nodes, and run the command without the terminal. Raises InterruptedRunError.
@@ -97,16 +104,17 @@ class Runner:
             raise InterruptedRunError
         lines = output.lines[-_OUTPUT_LINES:] if usual is None else output.unlike(usual)
         if output.is_late:
-            run.failure = Failure(Verdict.NO_END, "\n".join([*lines, f"(ended after {trial.limit_s:.3g} s)"]))
-        elif exit_code:
+            text = "\n".join([*lines, f"(ended after {trial.limit_s:.3g} s)"])
+            return replace(run, failure=Failure(Verdict.NO_END, text))
+        if exit_code:
             uncaught = _TIMESTAMP.sub("", last_error(output.lines)).rstrip()
             unusual = [line for line in output.lines if without_varying(line).strip() not in (usual or ())]
             named = uncaught or _TIMESTAMP.sub("", last_exception(unusual)).rstrip()
             if named and (usual is not None or named not in lines):  # A report may cut out the middle.
                 lines = [*(line for line in lines if line != named), named]
             text = "\n".join([*lines, f"(exit code {exit_code})"])
-            run.failure = Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
-            run.is_allowed = exit_code in self.allowed_codes
+            failure = Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
+            return replace(run, failure=failure, is_allowed=exit_code in self.allowed_codes)
         return run
 
     async def in_jobs(

@@ -16,7 +16,6 @@ from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.report.results import Case
 from pyredis_cluster.finders.report.search_report import Report
 from pyredis_cluster.finders.search import Request, Search
-from pyredis_cluster.server import real_time
 
 _LEAST_LIMIT_S: Final = 570.0
 """With the start and the end of the nodes, that is ten minutes."""
@@ -35,25 +34,28 @@ class BugSearch:
         """Run the command undisturbed, and search. Returns the exit code. Raises UpError."""
         if self.json_path is not None:
             self.json_path.write_bytes(b"")  # A wrong path fails now, and no earlier report stays.
-        began_s, output = real_time.monotonic(), Output(None)
-        with with_callers(suite, has_old_baseline=self.request.baseline.is_outdated) as (asking, locate):
+        output = Output(None)
+        with with_callers(suite) as (asking, locate):
             first, exit_code = await self.runner.injecting(asking, None, output.run, locate)
         if exit_code:
             complain(
                 "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
             )
             return exit_code
-        test, usual = Test("", first, real_time.monotonic() - began_s), output.steady_lines
-        limit_s = max(_LEAST_LIMIT_S, 50 * test.duration_s) if self.has_time_limit else math.inf
+        test, usual = Test("", first), output.steady_lines
+        limit_s = max(_LEAST_LIMIT_S, 50 * test.run.duration_s) if self.has_time_limit else math.inf
         search = Search(
-            [test], self.request, TimeBudget(self.request.choice, self.request.stretched(limit_s))
+            [test],
+            self.request,
+            TimeBudget(self.request.choice, self.request.stretched(limit_s)),
+            traces=False,
         )
 
         async def work(own: Suite, advance: Callable[[], object]) -> None:
             await search.work(lambda trial: self.runner.quietly(own, trial, usual), advance)
 
         try:
-            await search.plan_calls(lambda trial: self.runner.quietly(suite, trial, usual))
+            await search.complete_plan(lambda trial: self.runner.quietly(suite, trial, usual))
             await self.runner.in_jobs(suite, len(search.plan), work)
         except InterruptedRunError:
             search.results.interrupt()

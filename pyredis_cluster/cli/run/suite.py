@@ -39,11 +39,11 @@ class Suite:
 
 
 @contextlib.contextmanager
-def with_callers(suite: Suite, *, has_old_baseline: bool) -> Iterator[tuple[Suite, Locate]]:
+def with_callers(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
     """A context with a suite in which pytest tells who sends a request, and the function that asks it."""
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
-    with contextlib.closing(RemoteCallers(has_old_baseline=has_old_baseline)) as callers:
+    with contextlib.closing(RemoteCallers()) as callers:
         yield replace(suite, templates={**suite.templates, **callers.variables}), callers.caller_of
 
 

@@ -204,10 +204,10 @@ def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     from pyredis_cluster.cli.run.runner import Runner
     from pyredis_cluster.cli.run.searching import BugSearch
     from pyredis_cluster.cli.up.report import complain
-    from pyredis_cluster.finders.faults import split_kinds
-    from pyredis_cluster.finders.plan.sampling import parse_point
-    from pyredis_cluster.finders.search import Request, search_kinds
-    from pyredis_cluster.finders.strict import Choice
+    from pyredis_cluster.finders.faults import Trait, search_kinds, split_kinds
+    from pyredis_cluster.finders.plan.choice import Choice
+    from pyredis_cluster.finders.points import parse_point
+    from pyredis_cluster.finders.search import Request
 
     given = {
         "budget": values["fault_budget"],
@@ -235,6 +235,6 @@ def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
         return BugSearch(runner, request, json_path, not values["fault_budget"]).run
     if point is None:
         return partial(run_with_faults, runner, choice, json_path)
-    if point.is_of_call:
+    if point.fault.has(Trait.OF_CALL):
         raise ValueError(f"The replay of {point} needs --find-bugs.")
     return partial(replay, runner, point)

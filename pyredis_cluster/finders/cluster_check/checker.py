@@ -175,6 +175,7 @@ class Checker:
                 (finding.tests, test),
                 (finding.lines, caller.line),
                 (finding.functions, caller.function),
+                (finding.wrappers, caller.wrapper),
             ):
                 if new and new not in known:
                     known.append(new)

@@ -23,6 +23,7 @@ class Finding:
     requests. `example` is the first of them, and `slots` maps some of its keys to their slots. `tests` has
     the ids of the tests that sent them, and `lines` the places in the user's code, such as `shop.py:31`,
     which are in `functions`. `problem` and `advice` explain it. `source` is that of a profile's rule.
+    `wrappers` are the user's functions, such as an `execute_command`, that the requests passed through.
     """
 
     rule: str
@@ -37,6 +38,7 @@ class Finding:
     problem: str = ""
     advice: str = ""
     source: str = ""
+    wrappers: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         rule = RULES[self.rule]
@@ -63,7 +65,7 @@ class Finding:
             self.example, self.slots = other.example, other.slots
             self.problem, self.advice, self.source = other.problem, other.advice, other.source
         self.count += other.count
-        for name in ("tests", "lines", "functions"):
+        for name in ("tests", "lines", "functions", "wrappers"):
             setattr(self, name, list(dict.fromkeys(getattr(self, name) + getattr(other, name))))
 
 

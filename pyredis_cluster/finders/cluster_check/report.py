@@ -34,7 +34,7 @@ class Report:
 
     def beside(self, baseline: Baseline) -> Report:
         """The report without the findings of the baseline."""
-        new = [finding for finding in self.findings if not all(map(baseline.has, finding.entries))]
+        new = [finding for finding in self.findings if not _is_known(finding, baseline)]
         return replace(self, findings=new, known=len(self.findings) - len(new))
 
     @property
@@ -107,3 +107,9 @@ def _lines(finding: Finding) -> Iterator[str]:
 def _some(texts: Sequence[str]) -> str:
     more = f" and {len(texts) - _MOST_LISTED} more" if len(texts) > _MOST_LISTED else ""
     return ", ".join(texts[:_MOST_LISTED]) + more
+
+
+def _is_known(finding: Finding, baseline: Baseline) -> bool:
+    # A service's rules do not apply to the tests' own requests.
+    entries = [each for each in finding.entries if not (finding.source and baseline.took_for_test(each))]
+    return all(map(baseline.has, entries)) or baseline.had(finding.rule, finding.command, finding.wrappers)

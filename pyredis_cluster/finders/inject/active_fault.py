@@ -1,4 +1,4 @@
-"""The course of one fault, from the request at which it strikes to the end of the test."""
+"""The course of one fault, from the request at which it begins to the end of the test."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.callers import is_application
-from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.inject.connections import cork, replies_withheld, vanished
 from pyredis_cluster.finders.inject.reordering import reordering
 from pyredis_cluster.finders.inject.restart import Restart
 from pyredis_cluster.finders.inject.waiters import Waiter, waiters_among
+from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import MissingError
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.finders.inject.shard import Shard
     from pyredis_cluster.finders.inject.traffic import Traffic
     from pyredis_cluster.finders.record.arrival import Arrival
 
@@ -34,14 +36,6 @@ _LATE_S: Final = 6.0
 _LOADING_S: Final = 1.0
 _RIVAL_S: Final = 1.0
 """How long a request waits for another connection to use its key."""
-_OF_ONE_CLIENT: Final = frozenset(
-    {Fault.LOST_REPLY, Fault.LATE_REPLY, Fault.BLACK_HOLE, Fault.RACE, Fault.EXPIRY, Fault.REORDERED}
-)
-"""The faults that need no servers that are in sync."""
-
-
-class NotReachedError(Exception):
-    """The run differs from the one without a fault, so that its result says nothing. The text says how."""
 
 
 class ActiveFault:
@@ -51,13 +45,15 @@ class ActiveFault:
     calls `_last`. The coroutines raise the errors of `Shard`.
     """
 
-    def __init__(self, arrival: Arrival, traffic: Traffic, outage_s: float, *, scans_repeat: bool) -> None:
+    def __init__(
+        self, arrival: Arrival, shard: Shard, traffic: Traffic, outage_s: float, *, scans_repeat: bool
+    ) -> None:
         self._loop, self._scans_repeat = asyncio.get_running_loop(), scans_repeat
         self._due_s: float | None = None
         """When the current phase of a passing fault ends."""
         self._skipped_s: dict[object, float] = {}
         self._arrival = arrival
-        self._shard, self._session = arrival.shard, arrival.session
+        self._shard, self._session = shard, arrival.session
         self._traffic = traffic
         self._outage_s = outage_s
         self._is_over = self._is_hurried = False
@@ -66,7 +62,7 @@ class ActiveFault:
         self._has_come = False
         """Whether the awaited request has come."""
         self.when = When.BEFORE
-        """When the fault has struck. A request that had to wait in one run may get its reply in another."""
+        """When the fault has happened. A request that had to wait in one run may get its reply in another."""
         self.has_happened = False
         """Whether the fault has come about, and only lasts or is being undone."""
         self.lasts_for_good = False
@@ -86,7 +82,7 @@ class ActiveFault:
         try:
             if when is not When.BEFORE:
                 await self._reply_first()
-            elif fault not in _OF_ONE_CLIENT:
+            elif fault.has(Trait.OF_NODES):
                 await self._shard.catch_up()
             await getattr(self, f"_{fault.name.lower()}")()
         finally:
@@ -98,15 +94,15 @@ class ActiveFault:
             self._has_come = True
             self._woken.set()
 
-    def ends_migration(self, arrival: Arrival) -> bool:
-        """Whether the open migration is to be finished before a later request.
+    def ends_migration(self, arrival: Arrival, node: LocalNode) -> bool:
+        """Whether the open migration is to be finished before a later request to `node`.
 
         It is, once the client has dealt with the redirection. If the client goes to the target without
         ASKING, the slot stays open, since the end of the migration would hide that bug.
         """
         assert self.migration is not None
         self._has_asked |= arrival.follows_ask
-        is_redirected = arrival.shard.node is self.migration.target and arrival.keys == self._arrival.keys
+        is_redirected = node is self.migration.target and arrival.keys == self._arrival.keys
         self._has_forgotten |= is_redirected and not self._has_asked
         return not (arrival.follows_ask or self._has_forgotten)
 
@@ -273,12 +269,12 @@ class ActiveFault:
         # A replica that was back before its primary could be promoted.
         nodes = sorted(shard.deployment.running, key=lambda node: node.is_replica)
         self._note_waiters(nodes)
-        crashes = list(map(Restart, nodes))
+        restarts = list(map(Restart, nodes))
         with self._traffic.servers_away():
             await self._last(self._outage_s)
-            for crash in crashes:
+            for restart in restarts:
                 shard.require_running()
-                await crash.recover()
+                await restart.recover()
             with shard.loading():
                 await self._last(_LOADING_S)
             await shard.until_whole()

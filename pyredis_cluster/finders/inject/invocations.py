@@ -8,8 +8,9 @@ from functools import partial
 from types import CellType, FrameType, FunctionType
 from typing import Any, Final
 
+from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES
-from pyredis_cluster.finders.record.values import attributes_of
+from pyredis_cluster.finders.values import attributes_of
 
 _CONTAINERS: Final = (dict, list, set)
 
@@ -21,6 +22,12 @@ def invocation_of(frame: FrameType) -> partial[Any]:
     by_position = [values[name] for name in names[: code.co_argcount]] + [*(values[star] if star else ())]
     by_name = {name: values[name] for name in names[code.co_argcount :]} | (values[stars] if stars else {})
     return partial(FunctionType(code, frame.f_globals, closure=cells), *by_position, **by_name)
+
+
+def with_own_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[Any]:
+    """The same call with a copy of each test client, so that it shares no cookies with other calls."""
+    arguments = [frameworks.own_copy(each, blocks_loop=blocks_loop) for each in invocation.args]
+    return partial(invocation.func, *arguments, **invocation.keywords)
 
 
 def rewinder_of(invocations: Iterable[partial[Any]]) -> Callable[[], None]:

@@ -1,34 +1,25 @@
-"""Decides which of several calls sends next."""
+"""Decides which of several overlapping calls sends next."""
 
 from __future__ import annotations
 
 import threading
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from pyredis_cluster.finders.callers import UNKNOWN, Caller
+from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.faults import When
+from pyredis_cluster.finders.record.runs import Effect, Sent
 
 _STALL_S: Final = 0.5
 """A call that sends nothing for so long may be waiting for another, as for a lock of Python."""
 _POLLS: Final = 2
-"""A call is polling if it has already sent its next request so often since the last write."""
+"""A call is polling if one of its lines has sent the same request so often since the last write."""
 
 
 class Abandoned(BaseException):
     """Ends a call that would wait forever. A retry loop with `except Exception` does not catch it."""
-
-
-@dataclass(slots=True)
-class Exchange:
-    """A request and its reply. A write `is_attempt` even if it changes nothing, but not if EXEC aborts it."""
-
-    command: str
-    keys: list[bytes]
-    text: str
-    reply: str = ""
-    is_attempt: bool = False
-    has_written: bool = False
 
 
 @dataclass(slots=True)
@@ -37,16 +28,15 @@ class Turn:
 
     actor: int
     ready: list[int]
-    payload: bytes = b""
-    caller: Caller = UNKNOWN
-    exchanges: list[Exchange] = field(default_factory=list)
-    is_blocked: bool = False
+    caller: Caller | None
+    """None until the call has passed a gate."""
+    requests: list[Sent] = field(default_factory=list)
 
 
 class Schedule:
     """Gives the first turns to the calls in `plan`. Afterwards a call goes on until it ends or has to wait.
 
-    If it `is_serial`, no call starts while another waits. If no call writes or ends for `patience_s`, the
+    If it `is_serial`, no call starts while another waits. If no call makes progress for `timeout_s`, the
     waiting ones are abandoned. All methods need the lock `changed`.
     """
 
@@ -55,44 +45,49 @@ class Schedule:
         count: int,
         plan: Sequence[int],
         now_s: Callable[[], float],
-        patience_s: float,
+        timeout_s: float,
         *,
         is_serial: bool,
     ) -> None:
         self._plan, self._now_s, self._is_serial = plan, now_s, is_serial
-        self.patience_s = patience_s
+        self.timeout_s, self.stall_s = timeout_s, _STALL_S
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
         self.is_abandoned = False
         self.has_stragglers = False
         """Whether a task that a call has left behind has sent a request. It does not wait for a turn."""
+        self.has_stalled = False
+        """Whether a call has lost its turn because it sent nothing."""
         self.stop_at = -1
         """The number of turns after which the calls are abandoned, for a look at their stacks."""
-        self._waiting: dict[int, bytes] = dict.fromkeys(range(count), b"")
-        """The next payload of each call that waits for a turn; empty if it has not started."""
-        self._ended: set[int] = set()
+        self.ended: set[int] = set()
+        self._waiting: dict[int, Caller | None] = dict.fromkeys(range(count))
+        """The call site of each call that waits for a turn; None if it has not started."""
         self._turned_s = self._progress_s = now_s()
 
-    def take_turn(self, actor: int, payload: bytes = b"", caller: Caller = UNKNOWN) -> bool:
-        """Whether a call may now start, or send `payload`. If not, ask again later. Raises Abandoned."""
+    def take_turn(self, actor: int, caller: Caller | None) -> bool:
+        """Whether a call may now start, or send from `caller`. If not, ask again later. Raises Abandoned."""
         last = self.turns[-1] if self.turns else None
-        if actor in self._ended:
+        if actor in self.ended:
             self.has_stragglers = True
             return True
-        if last is not None and last.actor == actor and payload and not last.payload:
-            last.payload, last.caller = payload, caller  # The start and the first request are one turn.
-            return True
-        if actor not in self._waiting:
-            self._waiting[actor] = payload
-            self.changed.notify_all()
-        ready = [each for each in sorted(self._waiting) if not self._is_polling(each)]
-        if self.is_abandoned or len(self.turns) == self.stop_at or self.is_overdue:
+        if self.is_abandoned or self.is_overdue:
             self.is_abandoned = True
             raise Abandoned
+        if last is not None and last.actor == actor and not last.requests:
+            last.caller = caller  # The start of a call or a handshake does not use up a turn.
+            return True
+        if actor not in self._waiting:
+            self._waiting[actor] = caller
+            self.changed.notify_all()
+        ready = [each for each in sorted(self._waiting) if not self._is_polling(each)]
         if self._next_among(ready) != actor:
             return False
+        if len(self.turns) == self.stop_at:
+            self.is_abandoned = True
+            return False
         del self._waiting[actor]
-        self.turns.append(Turn(actor, ready, payload, caller))
+        self.turns.append(Turn(actor, ready, caller))
         self._turned_s = self._now_s()
         if actor in ready:
             self._progress_s = self._turned_s
@@ -100,32 +95,44 @@ class Schedule:
 
     def end(self, actor: int) -> None:
         """Note that a call has returned or raised."""
-        self._ended.add(actor)
+        self.ended.add(actor)
         self._waiting.pop(actor, None)
         self._progress_s = self._now_s()
         self.changed.notify_all()
 
     @property
     def is_overdue(self) -> bool:
-        """Whether the calls have only waited or polled for `patience_s`."""
-        return self._now_s() - self._progress_s > self.patience_s
+        """Whether the calls have only waited or polled for `timeout_s`."""
+        return self._now_s() - self._progress_s > self.timeout_s
 
     def _next_among(self, ready: list[int]) -> int | None:
         last = self.turns[-1] if self.turns else None
-        if last is not None and last.actor not in self._ended:
+        if last is not None and last.actor not in self.ended:
             if self._is_serial:
                 return last.actor
-            is_stalled = last.is_blocked or self._now_s() - self._turned_s > _STALL_S
-            if last.actor not in self._waiting and not is_stalled:
-                return None
+            is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in last.requests)
+            if last.actor not in self._waiting and not is_blocked:
+                if self._now_s() - self._turned_s < self.stall_s:
+                    return None
+                self.has_stalled = True
         current = [last.actor] if last is not None else []
         wanted = [each for each in (*self._plan[len(self.turns) :][:1], *current, *ready) if each in ready]
         return wanted[0] if wanted else next(iter(self._waiting))  # Calls that poll take turns.
 
     def _is_polling(self, actor: int) -> bool:
-        count = 0
+        caller = self._waiting[actor]
+        repeats: Counter[object] = Counter()
         for turn in reversed(self.turns):
-            if count == _POLLS or any(each.has_written for each in turn.exchanges):
+            if any(sent.has_written for sent in turn.requests):
                 break
-            count += turn.actor == actor and turn.payload == self._waiting[actor]
-        return count == _POLLS
+            if turn.actor == actor and turn.caller and caller and turn.caller.path == caller.path:
+                repeats[question := tuple(map(_question_of, turn.requests))] += 1
+                if repeats[question] == _POLLS:
+                    return True
+        return False
+
+
+def _question_of(sent: Sent) -> object:
+    """What the attempts of a polling call have in common. Each may offer a lock a new token."""
+    is_plain_read = sent.effect is Effect.READ and not sent.command.startswith(("eval", "fcall"))
+    return sent.digest if is_plain_read else (sent.command, *sent.keys)

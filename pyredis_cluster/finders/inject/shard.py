@@ -16,6 +16,7 @@ from pyredis_cluster.deployment.node import driver_of
 from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.inject.reordering import can_reorder
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import MissingError
 
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.finders.record.arrival import Arrival
 
 _STEP_S: Final = 0.1
 _MOST_STEPS: Final = 3000
@@ -60,8 +62,20 @@ class Shard:
     def _sentinels(self) -> list[LocalNode]:
         return [each for each in self._running() if each.server.sentinel is not None]
 
-    def possible_faults(self, keys: Sequence[bytes]) -> Iterator[Fault]:
-        """Yield the faults that this topology allows at a request for `keys`. A failover needs a replica."""
+    def possible_faults(self, arrival: Arrival) -> Iterator[Fault]:
+        """Yield the faults that a request and this topology allow."""
+        yield from self._faults_of_topology(arrival.keys)
+        yield from (Fault.RESTART, Fault.OUTAGE, Fault.BLACK_HOLE)
+        if can_reorder(arrival.entry, arrival.argv):
+            yield Fault.REORDERED
+        if self._leaves_behind(arrival.session):
+            yield Fault.READONLY
+        if not arrival.is_queued:
+            yield from (Fault.LATE_REPLY, Fault.RACE)
+            if arrival.expiry_ms is not None and not self.node.is_replica:
+                yield Fault.EXPIRY
+
+    def _faults_of_topology(self, keys: Sequence[bytes]) -> Iterator[Fault]:
         yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
         if any(follows(self.node, each) for each in self._running()):
             yield Fault.STALE_READ
@@ -79,7 +93,7 @@ class Shard:
         if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
             yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
 
-    def leaves_behind(self, session: Session) -> bool:
+    def _leaves_behind(self, session: Session) -> bool:
         """Whether a client would stay on this node if the endpoint moved. Sentinels close all clients."""
         endpoint = self.deployment.endpoint
         if endpoint is None or self._is_cluster or self._sentinels() or not self._replicas:

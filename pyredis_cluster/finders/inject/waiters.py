@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.deployment.events.request_texts import request_text
 from pyredis_cluster.execution.declarations.command import BLOCKING
+from pyredis_cluster.finders.record.runs import Listener
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
@@ -18,13 +18,14 @@ if TYPE_CHECKING:
 class Waiter:
     """A client that waited in `request`. `missing` has its keys or channels until it waits for them again."""
 
-    request: str
+    request: list[bytes]
     missing: set[bytes]
     _subscribers: dict[bytes, Session] = field(default_factory=dict)
     """The client that has last subscribed to each channel again."""
 
-    def __str__(self) -> str:
-        return f"the client that waited in `{self.request}` {'did not come' if self.missing else 'came'} back"
+    def record(self) -> Listener:
+        """The client's present state."""
+        return Listener(tuple(self.request), is_absent=bool(self.missing))
 
     def check_before(self, arrival: Arrival) -> None:
         """Before a message is published, notice that the client has subscribed again only for a moment."""
@@ -55,12 +56,12 @@ def waiters_among(sessions: Iterable[Session]) -> list[Waiter]:
     for session in sessions:
         if session.blocked is not None and session.blocked.places:
             keys = {key for _, key in session.blocked.places}
-            waiters.append(Waiter(request_text(session.blocked.argv), keys))
+            waiters.append(Waiter(session.blocked.argv, keys))
         for command, names in (
             (b"SUBSCRIBE", session.channels),
             (b"PSUBSCRIBE", session.patterns),
             (b"SSUBSCRIBE", session.shard_channels),
         ):
             if names:
-                waiters.append(Waiter(request_text([command, *names]), set(names)))
+                waiters.append(Waiter([command, *names], set(names)))
     return waiters

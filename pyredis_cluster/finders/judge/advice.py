@@ -1,16 +1,14 @@
-"""The advice for failures whose cause no rule names."""
+"""The advice for races, and for failures whose cause no rule names."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.judge.evidence import POPS, UNANSWERED, Evidence
+from pyredis_cluster.finders.faults import BROKEN, Fault, Trait
+from pyredis_cluster.finders.judge.evidence import POPS, Evidence
+from pyredis_cluster.finders.judge.races import Pattern, Race
 from pyredis_cluster.finders.record.last_error import reads_like_break
 
-IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each operation."
-BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
-_NEW_PRIMARY: Final = "Ask for the primary again after an error."
 _LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
 _WATCHED: Final = (
     "The transaction ran twice. A WATCH loop also retries if the reply to EXEC is lost, so store an id for"
@@ -25,24 +23,10 @@ _BY_ERROR: Final = {
     ),
     "AskError": "Follow MOVED and ASK: send the request with the cluster client, not to one node.",
     "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
-    "ReadOnlyError": "Close the connection after READONLY, and try again.",
+    "ReadOnlyError": Fault.READONLY.advice,
 }
-_BY_KIND: Final = {
-    "lost_request": BROKEN,
-    "lost_reply": "The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
-    "lost_write": "Send WAIT on the connection of the write, and repeat both if no replica has it.",
-    "reshard": "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN.",
-    "stale_read": "Read your own writes from the primary.",
-    "restart": BROKEN,
-    "outage": "Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
-    "black_hole": "Close a connection after a timeout. " + BROKEN,
-    "late_reply": "Close a connection whose reply you no longer wait for.",
-    "readonly": _BY_ERROR["ReadOnlyError"],
-    "expiry": "Do not check first and act later: use one command, MULTI or a script.",
-    "race": "Use INCR, SET NX, WATCH or a script instead of GET and SET.",
-    "reordered": "Sort. Scan until the cursor is 0, and collect into a set.",
-    **dict.fromkeys(("kill", "failover", "dead", "frozen"), _NEW_PRIMARY),
-}
+_REMOVING: Final = ("del", "unlink", "hdel", "lrem", "ltrim", "lpop", "rpop", "srem", "zrem")
+_ATOMIC: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
 _AFTER_RESTART: Final = {"evalsha": "Load scripts again after NOSCRIPT.", "subscribe": "Subscribe again."}
 """Further advice if the test uses a command with this in its name."""
 
@@ -50,34 +34,53 @@ _AFTER_RESTART: Final = {"evalsha": "Load scripts again after NOSCRIPT.", "subsc
 def has_lost_element(evidence: Evidence) -> bool:
     """Whether the lost reply had an element that its command has removed."""
     hit = evidence.hit
-    return evidence.fault in UNANSWERED and hit.has_written and hit.moment.command.endswith(POPS)
+    return evidence.fault.has(Trait.UNANSWERED) and hit.has_written and hit.command.endswith(POPS)
 
 
 def _has_committed_again(evidence: Evidence) -> bool:
-    now, usual = (
-        [sent.moment.command for sent in call.requests] for call in (evidence.call, evidence.normal_call)
-    )
-    return (
-        evidence.hit.moment.command == "exec" and "watch" in now and now.count("exec") > usual.count("exec")
-    )
+    now, usual = ([sent.command for sent in call.requests] for call in (evidence.call, evidence.normal_call))
+    return evidence.hit.command == "exec" and "watch" in now and now.count("exec") > usual.count("exec")
 
 
 def advice_for(evidence: Evidence) -> str:
     """The most specific advice that is known for a failed run."""
-    run, fault, failure = evidence.run, evidence.fault, evidence.failure
+    fault, failure = evidence.fault, evidence.failure
     assert failure is not None
     if has_lost_element(evidence):
         return POPPED
-    if run.has_lock_expired and not failure.classes.isdisjoint(("AssertionError", "LockError")):
+    if evidence.has_lock_expired and not failure.classes.isdisjoint(("AssertionError", "LockError")):
         return _LEASE
     if advice := next((text for name, text in _BY_ERROR.items() if name in failure.classes), ""):
         return advice
-    if run.has_restarted_unseen and reads_like_break(failure.last_error):
+    if evidence.has_restarted_unseen and reads_like_break(failure.last_error):
         return "The server was back before the next request. Check an idle connection before use, or retry."
-    if fault in UNANSWERED and _has_committed_again(evidence):
+    if fault.has(Trait.UNANSWERED) and _has_committed_again(evidence):
         return _WATCHED
     if fault is Fault.LOST_REPLY and not (evidence.hit.has_written and evidence.is_resent):
         return BROKEN
-    commands = [sent.moment.command for sent in evidence.normal.requests if fault is Fault.RESTART]
+    commands = [sent.command for sent in evidence.normal.requests if fault is Fault.RESTART]
     lost = [text for name, text in _AFTER_RESTART.items() if any(name in each for each in commands)]
-    return " ".join([*lost, _BY_KIND[fault.kind]])
+    return " ".join([*lost, fault.advice])
+
+
+def fix_for(race: Race) -> str:
+    """The advice for a race, with the atomic command that replaces its two requests if there is one."""
+    if race.pattern is Pattern.HALF_WRITTEN:
+        return "Do both writes in one command, MULTI or script."
+    if race.pattern is Pattern.TORN_READ:
+        return "Read everything in one command or MULTI, and expect that a value may be missing."
+    read, write, fix = race.first, race.second, ""
+    is_same_key, is_hash = read.keys == write.keys, write.command.startswith("h")
+    is_set = is_same_key and write.command in ("set", "setex", "psetex", "hset", "hmset")
+    if is_set and (read.reply is None or (read.command.endswith("exists") and not read.reply)):
+        command = "HSETNX" if is_hash else "SET NX"
+        fix = f"Use {command} and check its reply if the value is only created once. For a counter, use INCR."
+    elif is_set and isinstance(read.reply, bytes) and read.reply.lstrip(b"-").isdigit():
+        fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}, and check the reply."
+    elif is_same_key and read.command in ("get", "exists") and write.command in ("del", "unlink"):
+        fix = "Use GETDEL."
+    elif read.command in ("lindex", "lrange") and (write.command in _REMOVING or not is_same_key):
+        fix = "Take the element with LPOP or LMOVE."
+    elif is_same_key and write.command in ("sadd", "srem", "zrem", "hdel") and write.reply == 0:
+        fix = f"Go on only if {write.command.upper()} returns 1."
+    return f"{fix} Or {_ATOMIC}" if fix else _ATOMIC

@@ -1,56 +1,93 @@
-"""Compares the results and the data of plays, apart from random ids and times."""
+"""Compares values. What is random or depends on the time is learned from repeated runs, never guessed."""
 
 from __future__ import annotations
 
 import contextlib
 import json
-import re
+import math
+import pickletools
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from functools import reduce
-from operator import and_
-from typing import Final
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
 
-from pyredis_cluster.finders.inject.stage import Play
 from pyredis_cluster.finders.record.key_states import KeyState
+from pyredis_cluster.finders.values import Composite, Response, Value, value_of
 
-_TIME: Final = re.compile(
-    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d[\d:.]*|(?<!\d)[12]\d{9}(?:\d{3}){0,3}(?:\.\d+)?(?!\d)"
-)
-_FRACTION: Final = re.compile(r"\d{1,15}\.\d{4,}(?:e-\d+)?")
-"""A number that probably depends on the time, as the level of a token bucket does."""
-_ID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{20,}")
+_SPREADS: Final = 20
+_LEAST_MARGIN: Final = 0.5
+"""A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
 
 
-def is_like(play: Play, repeated: Sequence[Play], only: Collection[bytes] | None = None) -> bool:
-    """Whether a play ends like these plays of one schedule, as far as they agree with each other.
+def is_like(value: Value, samples: Sequence[Value]) -> bool:
+    """Whether a value equals the results of repeated runs, in all parts on which those agree."""
+    if value in samples:
+        return True
+    own: Any = _parsed(value)
+    usual: list[Any] = list(map(_parsed, samples))
+    if len(set(map(_form_of, usual))) > 1:
+        return True
+    if _form_of(own) != _form_of(usual[0]):
+        return isinstance(usual[0], str | bytes) and type(value) is type(samples[0]) and len(set(usual)) > 1
+    if isinstance(own, tuple):
+        return all(is_like(part, others) for part, *others in zip(own, *usual, strict=True))
+    if isinstance(own, Composite):
+        fields, others = dict(own.fields), [dict(each.fields) for each in usual]
+        steady = set(others[0]).intersection(*others)
+        return all(
+            name in fields and is_like(fields[name], [each[name] for each in others]) for name in steady
+        )
+    if len(set(usual)) == 1:
+        return bool(own == usual[0])
+    if isinstance(own, int | float):
+        return bool(abs(own - usual[0]) <= max(_SPREADS * (max(usual) - min(usual)), _LEAST_MARGIN))
+    return True
 
-    With `only`, just those keys are compared.
-    """
-    facts, usual = _facts_of(play, only), [_facts_of(each, only) for each in repeated]
-    sizes = {each.total() for each in usual}
-    return reduce(and_, usual) <= facts and (facts.total() in sizes or len(sizes) > 1)
+
+def _form_of(value: Value) -> object:
+    if isinstance(value, Composite):
+        return value.kind, len(value.fields)
+    return len(value) if isinstance(value, tuple) else float if type(value) is int else type(value)
 
 
-def _facts_of(play: Play, only: Collection[bytes] | None) -> Counter[str]:
-    """One text for each result, key and element. The ids in results are numbered, and all others blanked."""
-    numbers: dict[str, int] = {}
-    facts = [
-        _ID.sub(lambda found: f"#{numbers.setdefault(found[0], len(numbers))}", f"{number} {actor.result}")
-        for number, actor in enumerate(play.actors if only is None else ())
-    ]
-    for key, state in play.changes.items():
-        if only is None or key in only:
-            items = [state.has_ttl, *_parts_of(state)] if state is not None else [None]
-            facts += [_ID.sub("#", f"{key!r} {item!r}") for item in items]
-    return Counter(_FRACTION.sub(lambda x: f"{float(x[0]):.0f}.0", _TIME.sub("@", fact)) for fact in facts)
+def _parsed(value: Value) -> Value:
+    """The parts of a response, of JSON or of a pickle, so that a random part does not hide the others."""
+    if isinstance(value, Response):
+        return value.status, value.body
+    with contextlib.suppress(ValueError, RecursionError):
+        if isinstance(value, bytes) and b"\x80" in value[:2]:  # It may have a prefix. Nothing is unpickled.
+            codes = pickletools.genops(value[value.index(b"\x80") :])
+            return tuple(
+                value_of(code.name if data is None else data)
+                for code, data, _ in codes
+                if code.name != "FRAME"
+            )
+        if isinstance(value, str | bytes):
+            return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
+    return value
 
 
-def _parts_of(state: KeyState) -> Iterator[object]:
-    """Yield the items of a key. A JSON object is split, so that a random field does not hide the others."""
-    for name, value in state.items or ():
-        label, text = (name, value) if isinstance(value, bytes) else (value, name)
-        parts = [text]
-        with contextlib.suppress(ValueError, RecursionError):
-            parts = list(json.loads(text).items()) if text.startswith(b'{"') else parts
-        yield from ((label, part) for part in parts)
+def _finite(text: str) -> float:
+    if math.isinf(number := float(text)):
+        raise ValueError(text)
+    return number
+
+
+def leaves_of(value: Value) -> Iterator[Value]:
+    """The numbers and strings that a value consists of."""
+    match _parsed(value):
+        case tuple(parts):
+            yield from (leaf for part in parts for leaf in leaves_of(part))
+        case Composite(fields=fields):
+            yield from leaves_of(fields)
+        case leaf:
+            yield leaf.decode(errors="replace") if isinstance(leaf, bytes) else leaf
+
+
+def content_of(state: KeyState | None) -> Value:
+    """A key as a value. Overlapping calls may add to a list in any order."""
+    if state is None or state.items is None:
+        return state
+    if state.type == "string":
+        return state.has_ttl, state.items[0][0]
+    items = Counter(name for name, _ in state.items).items() if state.type == "list" else state.items
+    return state.has_ttl, state.size, Composite(state.type, tuple(items))

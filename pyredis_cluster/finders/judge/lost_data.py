@@ -8,10 +8,11 @@ from difflib import SequenceMatcher
 from typing import Final
 
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.plan.sampling import Point, Sent
-from pyredis_cluster.finders.record.failures import Run
+from pyredis_cluster.finders.points import (
+    Point,
+)
 from pyredis_cluster.finders.record.key_states import KeyState, is_cache
-from pyredis_cluster.finders.record.runs import Call
+from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
 
 _NEAR: Final = 3
 """If calls are unknown, a write and so many earlier requests of its connection count as one call."""
@@ -23,15 +24,16 @@ _LEAST_PART: Final = 8
 
 def crash_at(point: Point, normal: Run) -> Evidence:
     """The run that ends just before the request of `point`. Nothing runs, since the requests are known."""
-    twin = next(filter(point.is_at, normal.requests))
-    if twin.call is None:
+    twin = normal.request_at(point)
+    assert twin is not None
+    if (call := normal.call_of(twin)) is None:
         own = [each for each in normal.requests[: twin.number] if each.connection == twin.connection]
-        twin = replace(twin, call=Call(requests=own[-_NEAR - 1 :], has_ended=True))
-        normal = replace(normal, requests=[twin])
-    assert twin.call is not None
-    done = [each for each in twin.call.requests if each.number < twin.number]
-    hit = replace(twin, has_written=False, operation=Call(), call=Call(requests=done, has_ended=True))
-    return Evidence(normal, Run(point, [*done, hit], hit, passwords=normal.passwords))
+        normal = replace(normal, calls=(call := Call(tuple(own[-_NEAR - 1 :])),))
+    hit = replace(twin, has_written=False, before={}, after={})
+    requests = (*(each for each in call.requests if each.number < twin.number), hit)
+    return Evidence(
+        normal, Run(requests, (Call(requests),), (), Injection(point, hit), passwords=normal.passwords)
+    )
 
 
 def losses(done: Call, whole: Call, *, knows_call: bool) -> Iterator[tuple[Sent, Sent, bytes, bytes]]:
@@ -40,8 +42,8 @@ def losses(done: Call, whole: Call, *, knows_call: bool) -> Iterator[tuple[Sent,
     Yields the request that removes it, the one that stores it again, its key, and the element or else b"".
     """
     before, after = whole.before, whole.after
-    between = before | done.after
-    rest = [each for each in whole.requests[len(done.requests) :] if each.has_written]
+    between = {**before, **done.after}
+    rest = [each for each in whole.requests[len(done.requests) - 1 :] if each.has_written]
     written = {key: sent for sent in done.requests if sent.has_written for key in sent.after}
     if any(_is_opaque(between[key]) for key in written):
         return  # The data may be in there.
@@ -50,7 +52,7 @@ def losses(done: Call, whole: Call, *, knows_call: bool) -> Iterator[tuple[Sent,
         if (old := before[key]) is None or is_cache(key, old):
             continue
         # Without calls, a deleted and rewritten key is most likely the set-up of a test.
-        is_deleted = between[key] is None and remover.moment.command in ("del", "unlink", "getdel", "exec")
+        is_deleted = between[key] is None and remover.command in ("del", "unlink", "getdel", "exec")
         if knows_call and is_deleted and after[key] is not None:
             yield from ((remover, each, key, b"") for each in rest if each.after.get(key))
         for element in sorted(_removed(old, between[key])):
@@ -74,7 +76,7 @@ def _elements(state: KeyState | None) -> set[bytes]:
 def _removed(old: KeyState, new: KeyState | None) -> set[bytes]:
     """The members and fields that are gone, with their values. An overwritten value is not removed."""
     kept = dict(new.items or ()) if new is not None else {}
-    gone = [item for item in old.items or () if item[0] not in kept]
+    gone = [(name, value) for name, value in old.items or () if isinstance(name, bytes) and name not in kept]
     if old.type == "string":
         return {value for value, _ in gone if new is None and len(value) >= _LEAST_VALUE}
     values = {value for _, value in gone if isinstance(value, bytes) and len(value) >= _LEAST_VALUE}

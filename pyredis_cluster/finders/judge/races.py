@@ -1,159 +1,222 @@
-"""Looks for a race between two calls. Their two serial orders are the specification."""
+"""Decides whether two overlapping calls show a race. Their two serial orders are the specification."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from enum import Enum, auto
 from functools import cached_property
-from typing import Final
+from typing import Final, NamedTuple
 
-from pyredis_cluster.finders.inject.schedule import Exchange, Turn
-from pyredis_cluster.finders.inject.stage import Play, Stage
-from pyredis_cluster.finders.judge.comparison import is_like
-from pyredis_cluster.finders.plan.sampling import with_turns
-from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.key_states import is_cache
+from pyredis_cluster.finders.judge.comparison import content_of, is_like, leaves_of
+from pyredis_cluster.finders.plan.pauses import differing_reads, subject_of
+from pyredis_cluster.finders.record.key_states import KeyState, is_cache
+from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent
+from pyredis_cluster.finders.values import Composite, Response, Value
 
-NOT_SERIAL: Final = "their two calls fail or hang even one after the other"
-_MOST_PAUSES: Final = 8
 _WAITS: Final = ("bl", "br", "bz", "xread")
 
-Located = tuple[Turn, Exchange]
+
+class Pattern(Enum):
+    """The ways in which a pause does harm."""
+
+    STALE_WRITE = auto()
+    """The call writes because of a read that is out of date."""
+    TORN_READ = auto()
+    """The call combines reads from before and after the other call."""
+    HALF_WRITTEN = auto()
+    """The other call crashes over data that is only partly written."""
 
 
-class NotSerialError(Exception):
-    """The calls have no serial outcome to compare with. The message says why."""
+class Race(NamedTuple):
+    """The requests of the paused call between which the other must not run, and the keys that end wrong."""
+
+    pattern: Pattern
+    first: Sent
+    second: Sent
+    damaged: Sequence[bytes]
+    overlap: Overlap
 
 
-@dataclass(frozen=True)
-class Race:
-    """A `play` in which the call `paused` has waited for the other after `pause` turns.
+def race_in(overlap: Overlap) -> Race | None:
+    """The race that each of the overlapping runs shows, if there is one."""
+    races = [_Analysis(overlap, run).race() for run in overlap.runs]
+    return races[0] if all(races) else None
 
-    `serial` has, for each call, the plays in which it ran first.
-    """
 
-    play: Play
-    paused: int
-    pause: int
-    serial: Sequence[Sequence[Play]]
+class _Analysis:
+    def __init__(self, overlap: Overlap, run: Run) -> None:
+        self._overlap, self._run, paused = overlap, run, overlap.paused
+        self._call, self._other = run.calls[paused], run.calls[1 - paused]
+        self._as_first, self._as_second = (
+            [x.calls[paused] for x in overlap.serial[at]] for at in (paused, 1 - paused)
+        )
+        pause = min((sent.number for sent in self._other.requests), default=0)
+        self._before = [sent for sent in self._call.requests if sent.number < pause]
+        self._rest = self._call.requests[len(self._before) :]
+
+    def race(self) -> Race | None:
+        """Look for each pattern, if the outcome is not that of a serial order."""
+        if not (self._before and self._rest) or self._is_serial():
+            return None
+        if (
+            self._stale
+            and (pair := self._stale_write())
+            and not (self._is_cache_fill or self._is_repeated_delete)
+        ):
+            return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap)
+        if self._stale and (self._has_crashed(self._call) or self._has_impossible_result):
+            return Race(Pattern.TORN_READ, self._stale[-1], self._rest[-1], self._damaged, self._overlap)
+        done, left = ([x for x in part if x.effect is Effect.CHANGE] for part in (self._before, self._rest))
+        if done and left and self._has_crashed(self._other):
+            return Race(Pattern.HALF_WRITTEN, done[-1], left[0], self._damaged, self._overlap)
+        return None
 
     @cached_property
-    def resumed(self) -> int:
-        """The number of turns before the paused call went on."""
-        turns = self.play.turns
-        return next(
-            (at for at in range(self.pause, len(turns)) if turns[at].actor == self.paused), len(turns)
+    def _originals(self) -> dict[bytes, KeyState | None]:
+        """The first state of the keys that are written in each run of one order. Other names are random."""
+        originals: dict[bytes, KeyState | None] = {}
+        for runs in (self._overlap.runs, *self._overlap.serial):
+            first, *others = map(_written_in, runs)
+            originals |= {key: state for key, state in first.items() if all(key in each for each in others)}
+        return originals
+
+    def _final(self, run: Run, key: bytes) -> KeyState | None:
+        writes = (sent for sent in reversed(run.requests) if sent.has_written and key in sent.after)
+        return next((sent.after[key] for sent in writes), self._originals.get(key))
+
+    def _ends_like(self, runs: Sequence[Run], key: bytes) -> bool:
+        state, usual = self._final(self._run, key), [self._final(run, key) for run in runs]
+        is_refilled = any(_is_miss(sent) and key in sent.keys for sent in runs[0].requests)
+        if state is None and usual[0] is not None and is_cache(key, usual[0]) and is_refilled:
+            return True  # A cache may always lack an entry.
+        return is_like(content_of(state), list(map(content_of, usual)))
+
+    def _has_data_of(self, runs: Sequence[Run]) -> bool:
+        own, *usual = (len(_written_in(run).keys() - self._originals) for run in (self._run, *runs))
+        return is_like(own, usual) and all(self._ends_like(runs, key) for key in self._originals)
+
+    def _is_serial(self) -> bool:
+        return any(
+            is_like(_outcomes_of(self._run), list(map(_outcomes_of, runs))) and self._has_data_of(runs)
+            for runs in self._overlap.serial
         )
 
     @cached_property
-    def stale(self) -> list[Located]:
-        """The reads whose replies the other call has changed during the pause."""
-        meanwhile = self.play.exchanges_of(1 - self.paused, slice(self.resumed))
-        written = {key for _, each in meanwhile if each.has_written for key in each.keys}
-        before = self.play.exchanges_of(self.paused, slice(self.pause))
-        differing = _differing_reads(before, self.serial[1 - self.paused][0].exchanges_of(self.paused))
-        return [(turn, each) for turn, each in differing if not written.isdisjoint(each.keys)]
+    def _damaged(self) -> list[bytes]:
+        """The keys that end as in neither serial order; if there are none, those that fit only one."""
+        fits = {
+            key: sum(self._ends_like(runs, key) for runs in self._overlap.serial) for key in self._originals
+        }
+        return [key for key in fits if not fits[key]] or [key for key in fits if fits[key] == 1]
 
     @cached_property
-    def act(self) -> Located | None:
-        """The request with which the paused call has relied on a stale read."""
-        stale, actor = {_subject(each) for each in self.stale}, self.play.actors[self.paused]
-        rest = self.play.exchanges_of(self.paused, slice(self.resumed, None))
-        results = [plays[0].actors[self.paused].result for plays in self.serial]
-        keys = {key for _, each in self.stale for key in each.keys}
-        attempts = [each for _, each in rest if each.is_attempt and not keys.isdisjoint(each.keys)]
-        is_refused = bool(attempts) and not any(each.has_written for each in attempts)
-        if (
-            is_refused
-            and any(each.command.endswith(("set", "setnx")) for each in attempts)
-            and stale <= {*map(_subject, rest)}
-        ):
-            return None  # It has lost a conditional write, and has read the winner's value.
-        for turn, exchange in rest:
-            if exchange.command.startswith(_WAITS):
-                return None  # The call has waited for news, and so knows of the other.
-            stale.discard(_subject((turn, exchange)))
-            # A write that changes nothing may have told the call that it came too late.
-            is_blind = exchange.is_attempt and actor.result == results[self.paused]
-            if stale and (exchange.has_written or is_blind):
-                return turn, exchange
-        has_crashed = actor.error is not None and actor.result not in results and Failure.of(actor.error).slip
-        return rest[-1] if self.stale and rest and has_crashed else None
+    def _stale(self) -> list[Sent]:
+        """The reads whose replies the other call has changed during the pause."""
+        meanwhile = [sent for sent in self._other.requests if sent.number < self._rest[0].number]
+        written = {key for sent in meanwhile if sent.has_written for key in sent.after}
+        differing = differing_reads(self._before, self._as_second[0].requests)
+        return [sent for sent in differing if not written.isdisjoint(sent.keys)]
 
-    @property
-    def is_real(self) -> bool:
-        """Whether the call has acted on a stale read, with an outcome that no serial order has."""
-        if self.play.is_stuck or self.act is None or self._is_cache_fill:
-            return False
-        return not any(is_like(self.play, plays) for plays in self.serial)
+    def _stale_write(self) -> tuple[Sent, Sent] | None:
+        """A stale read and a write that relies on it, if possible of a key that ends wrong."""
+        stale = {subject_of(sent): sent for sent in self._stale}
+        keys = {key for sent in self._stale for key in sent.keys}
+        writes = [sent for sent in self._rest if sent.is_write and not keys.isdisjoint(sent.keys)]
+        has_lost = writes and all(
+            x.effect is Effect.NO_CHANGE and x.command.endswith(("set", "setnx")) for x in writes
+        )
+        if has_lost and stale.keys() <= set(map(subject_of, self._rest)):
+            return None  # It has lost a conditional write, and has read the winner's value.
+        # A write that changes nothing may have told the call that it came too late.
+        is_blind = is_like(_outcome_of(self._call), list(map(_outcome_of, self._as_first)))
+        pairs = []
+        for sent in self._rest:
+            if sent.command.startswith(_WAITS):
+                break  # The call has waited for news, and so knows of the other.
+            stale.pop(subject_of(sent), None)
+            if sent.effect is Effect.CHANGE or (sent.is_write and is_blind):
+                pairs += [(read, sent) for read in reversed(stale.values())]
+
+        def relevance(pair: tuple[Sent, Sent]) -> tuple[bool, bool]:
+            shared = set(pair[0].keys).intersection(pair[1].keys)
+            return not shared.isdisjoint(self._damaged), bool(shared)
+
+        return max(pairs, key=relevance, default=None)
 
     @property
     def _is_cache_fill(self) -> bool:
         """Whether both calls have missed a cached value, where a hit would only have saved work."""
-        changes, keys = self.play.changes, {key for _, each in self.stale for key in each.keys}
-        is_miss = all("nil" in each.reply or each.reply == "[]" for _, each in self.stale)
-        is_cached = all((state := changes.get(key)) is not None and is_cache(key, state) for key in keys)
-        has_queued = any(state and state.type in ("list", "stream") for state in changes.values())
-        # A lock looks the same, but it refuses the second caller.
-        answers = {_answer_of(plays[0], self.paused) for plays in self.serial}
-        has_usual_value = any(is_like(self.play, plays, keys) for plays in self.serial)
-        return is_miss and is_cached and has_usual_value and len(answers) == 1 and not has_queued
+        states = {key: self._final(self._run, key) for sent in self._stale for key in sent.keys}
+        is_filled = all(
+            state
+            and is_cache(key, state)
+            and any(self._ends_like(runs, key) for runs in self._overlap.serial)
+            for key, state in states.items()
+        )
+        # A lock or an idempotency key looks the same, but refuses the second caller, or guards other writes.
+        is_refused = _answer_of(self._as_first[0]) != _answer_of(self._as_second[0])
+        if is_refused or not (is_filled and all(map(_is_miss, self._stale))):
+            return False
+        guarded = {key for key in self._damaged if key not in states}
+        writes = [sent for sent in self._run.requests if sent.is_write and not guarded.isdisjoint(sent.keys)]
+        hit = self._as_second[0]
+        cached = tuple(x.reply for x in hit.requests if x.effect is Effect.READ and states.keys() & x.keys)
+        is_served = any(set(leaves_of(cached)).intersection(leaves_of(hit.result)))
+        return not guarded or (is_served and all(map(_counts_one, writes)))
+
+    @property
+    def _is_repeated_delete(self) -> bool:
+        """Whether the call has only repeated the other's work without effect, and hands nothing out."""
+        result = self._call.result
+        is_empty = not result.body if isinstance(result, Response) else result is None
+        has_changed = any(sent.has_written for sent in self._rest)
+        return is_empty and not has_changed and any(map(self._has_data_of, self._overlap.serial))
+
+    def _has_crashed(self, call: Call) -> bool:
+        serial = [each for runs in self._overlap.serial for run in runs for each in run.calls]
+        return _is_crash(call) and not any(map(_is_crash, serial))
+
+    @property
+    def _has_impossible_result(self) -> bool:
+        """Whether a call that only reads returns more than a mixture of the old and the new state."""
+        call, serial = self._call, (self._as_first, self._as_second)
+        if call.error or any(sent.is_write for each in (call, *self._as_first) for sent in each.requests):
+            return False
+        known = set(leaves_of(tuple(each.result for calls in serial for each in calls)))
+        repeated = [set(leaves_of(run.calls[self._overlap.paused].result)) for run in self._overlap.runs]
+        is_usual = any(is_like(call.result, [each.result for each in calls]) for calls in serial)
+        return not is_usual and bool(set.intersection(*repeated) - known)
 
 
-async def find_race(stage: Stage, usual_errors: Sequence[bool]) -> Race | None:
-    """Pause each call wherever the other can matter. Raises NotSerialError.
-
-    `usual_errors` tells for each call whether it has raised in the test.
-    """
-    serial: list[list[Play]] = [[], []]
-
-    async def play_serially() -> None:
-        for first in (0, 1):
-            play = await stage.play([first], is_serial=True)
-            if play.is_stuck or (play.actors[first].error is not None and not usual_errors[first]):
-                raise NotSerialError(NOT_SERIAL)
-            if play.has_stragglers:
-                raise NotSerialError("their calls leave background tasks that use Redis")
-            serial[first].append(play)
-
-    await play_serially()
-    for paused in (0,) if stage.calls[0] is stage.calls[1] else (0, 1):
-        for pause in _pauses(serial[paused][0], serial[1 - paused][0], paused):
-            race = Race(await stage.play([paused] * pause + [1 - paused]), paused, pause, serial)
-            if race.is_real:
-                await play_serially()  # Whatever differs from the first time is random, and is ignored.
-                if race.is_real:
-                    return race
-    return None
+def _written_in(run: Run) -> dict[bytes, KeyState | None]:
+    return {key: state for x in reversed(run.requests) if x.has_written for key, state in x.before.items()}
 
 
-def _pauses(first: Play, second: Play, actor: int) -> list[int]:
-    """Where a pause can matter, in turns: after a read that may get stale, before a write."""
-    own = first.exchanges_of(actor)
-    differing = {id(turn) for turn, _ in _differing_reads(own, second.exchanges_of(actor))}
-    turns = [turn for turn in first.turns if turn.actor == actor]
-    after_reads = [at for at, turn in enumerate(turns[:-1], 1) if id(turn) in differing]
-    writes = [at for at, turn in enumerate(turns) if any(each.is_attempt for each in turn.exchanges)]
-    before_writes = [next((at for at in writes if at >= pause), pause) for pause in after_reads]
-    return list(dict.fromkeys(before_writes + after_reads))[:_MOST_PAUSES]
+def _outcome_of(call: Call) -> Value:
+    return Composite(call.error.kind) if call.error else call.result
 
 
-def _differing_reads(own: list[Located], other: list[Located]) -> list[Located]:
-    """The reads that have got another reply in another play."""
-    replies = {(count, _subject(each)): each[1].reply for count, each in with_turns(other, _subject)}
-    return [
-        (turn, read)
-        for count, (turn, read) in with_turns(own, _subject)
-        if read.keys and not read.is_attempt and not read.reply.startswith("NOSCRIPT")
-        if replies.get((count, _subject((turn, read))), read.reply) != read.reply
-    ]
+def _outcomes_of(run: Run) -> Value:
+    """Even random results tell whether both calls have got the same."""
+    one, other = map(_outcome_of, run.calls)
+    return one, other, one == other
 
 
-def _subject(located: Located) -> object:
-    return located[1].command, *located[1].keys
+def _answer_of(call: Call) -> Value:
+    """The part of an outcome that says yes or no."""
+    if isinstance(outcome := _outcome_of(call), Response):
+        return outcome.status
+    return outcome if call.error or outcome is None or type(outcome) is bool else "a value"
 
 
-def _answer_of(play: Play, number: int) -> str:
-    """The result of a call if it says yes or no; else an empty string."""
-    actor = play.actors[number]
-    return actor.result if actor.value is None or type(actor.value) is bool else ""
+def _is_miss(sent: Sent) -> bool:
+    replies = sent.reply if isinstance(sent.reply, tuple) else (sent.reply,)
+    return sent.effect is Effect.READ and (not replies or None in replies)
+
+
+def _counts_one(sent: Sent) -> bool:
+    return sent.command == "incr" or (sent.command.endswith("incrby") and sent.words[0][-1] == b"1")
+
+
+def _is_crash(call: Call) -> bool:
+    return call.crash is not None or (isinstance(call.result, Response) and call.result.is_crash)

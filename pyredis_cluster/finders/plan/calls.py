@@ -9,14 +9,24 @@ from typing import Final
 
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.plan.order import application_requests
-from pyredis_cluster.finders.plan.sampling import Point, Sent, with_turns
+from pyredis_cluster.finders.plan.sampling import with_turns
 from pyredis_cluster.finders.plan.steps import Step, Test
+from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.project import Role
-from pyredis_cluster.finders.record.failures import Run
-from pyredis_cluster.finders.record.runs import Call
+from pyredis_cluster.finders.record.gates import CLIENTS
+from pyredis_cluster.finders.record.runs import Call, Effect, Run, Sent
 
 _MOST_ALIKE: Final = 3
 _MOST_WITH_ITSELF: Final = 6
+_BY_HAND: Final = "Check them with try_interleavings."
+_EXEMPT: Final = Obstacle("their tests have the marker redis_no_concurrent_calls", _BY_HAND)
+_GENERATOR: Final = Obstacle("they are generators or context managers", _BY_HAND)
+_NOT_ALONE: Final = Obstacle(
+    "they run in the background, or overlap with other calls", "Add a test that calls them directly."
+)
+_UNKNOWN: Final = Obstacle(
+    "their calls cannot be followed", "Call them in the test's process, with redis-py or valkey-py."
+)
 
 
 def worth_tracing(tests: Iterable[Test]) -> Iterator[Test]:
@@ -26,7 +36,7 @@ def worth_tracing(tests: Iterable[Test]) -> Iterator[Test]:
         requests = application_requests(test.run)
         lines = [list(each) for _, each in groupby(requests, lambda sent: sent.caller.origin)]
         if any(len(each) > 1 for each in lines) and any(sent.has_written for sent in requests):
-            seen.update(courses := set(map(_course_of, lines)))
+            seen.update(courses := {(test.allows_pairs, _course_of(each)) for each in lines})
             if any(seen[each] <= _MOST_ALIKE for each in courses):
                 yield test
 
@@ -37,12 +47,18 @@ def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
     for test, run in runs:
         latest: dict[object, Sent] = {}
         for sent in (each for each in application_requests(run) if each.has_written):
-            before, latest[sent.call or sent.connection] = latest.get(sent.call or sent.connection), sent
-            # The requests of a pipeline are sent together.
-            if before is not None and (sent.operation is not before.operation or not run.is_traced):
+            sender = run.call_of(sent) or sent.connection
+            before, latest[sender] = latest.get(sender), sent
+            if before is not None and not _are_sent_together(run, before, sent):
                 if (situation := (_situation_of(before), _situation_of(sent))) not in seen:
                     yield Step(test, Point(Fault.APP_CRASH, sent.moment), sent)
                 seen.add(situation)
+
+
+def _are_sent_together(run: Run, first: Sent, second: Sent) -> bool:
+    if run.calls:
+        return run.operation_of(first) is run.operation_of(second)
+    return all(sent.is_pipelined for sent in run.requests[first.number : second.number])
 
 
 def _situation_of(sent: Sent) -> object:
@@ -52,64 +68,100 @@ def _situation_of(sent: Sent) -> object:
 
 def race_steps(runs: Sequence[tuple[Test, Run]]) -> list[Step]:
     """A step for each pair of calls that may conflict. Each pair of functions comes once before any twice."""
-    pairs = [(test, *pair) for test, run in runs for pair in _pairs_in(run)]
+    steps = [pair_step(test, *pair) for test, run in runs for pair in _pairs_in(test, run)]
 
-    def functions(pair: tuple[Test, Call, Call]) -> object:
-        return pair[1] is pair[2], frozenset(
-            [pair[1].requests[0].caller.called, pair[2].requests[0].caller.called]
+    def functions(step: Step) -> object:
+        names = (
+            frozenset((x.caller.called, x.caller.function) for x in call.requests) for call in step.calls
         )
+        return step.point.since is None, frozenset(names)
 
-    alike = with_turns(pairs, lambda pair: (functions(pair), *(_course_of(x.requests) for x in pair[1:])))
-    varied = [pair for turn, pair in sorted(alike, key=lambda each: each[0]) if turn <= _MOST_ALIKE]
-    ranked = sorted(with_turns(varied, functions), key=lambda each: (each[1][1] is not each[1][2], each[0]))
-    return [
-        Step(test, Point(Fault.CONCURRENT_CALL, call.requests[0].moment, since), call.requests[0])
-        for turn, (test, call, rival) in ranked
-        for since in [None if rival is call else rival.requests[0].moment]
-        if turn <= (_MOST_WITH_ITSELF if rival is call else _MOST_ALIKE)
-    ]
+    alike = with_turns(steps, lambda step: (functions(step), *(_course_of(x.requests) for x in step.calls)))
+    varied = [step for turn, step in sorted(alike, key=lambda each: each[0]) if turn <= _MOST_ALIKE]
+    ranked = sorted(with_turns(varied, functions), key=lambda each: (each[0], bool(each[1].point.since)))
+    return [step for turn, step in ranked if turn <= (_MOST_ALIKE if step.point.since else _MOST_WITH_ITSELF)]
 
 
-def _pairs_in(run: Run) -> Iterator[tuple[Call, Call]]:
-    """Yield each call with itself and with earlier ones, if one of the two writes what the other reads.
-
-    Of calls that take the same course, only the first and the last count: one may be close to a limit.
-    """
-    alike: dict[object, list[Call]] = {}
-    for call in dict.fromkeys(sent.call for sent in application_requests(run)):
-        if call is not None and call.role is not Role.CLIENT and call.is_repeatable:
-            alike.setdefault(_course_of(call.requests), []).append(call)
-    calls = sorted(
-        {each[at] for each in alike.values() for at in (0, -1)}, key=lambda x: x.requests[0].number
-    )
-    calls = [call for call in calls if _runs_alone(call, run)]
-    reads, writes = {call: _early_reads(call) for call in calls}, {call: _writes(call) for call in calls}
-    for at, call in enumerate(calls):
-        for rival in reversed(calls[: at + 1]):
-            if reads[call] & writes[rival] or reads[rival] & writes[call]:
-                yield call, rival
+def pair_step(test: Test, call: Call, earlier: Call) -> Step:
+    """The step in which a call overlaps with an earlier one, or with itself."""
+    first, since = call.requests[0], None if earlier is call else earlier.requests[0].moment
+    return Step(test, Point(Fault.CONCURRENT_CALL, first.moment, since), first, (call, earlier))
 
 
-def _runs_alone(call: Call, run: Run) -> bool:
-    """Whether no other call of the test overlaps with it. The kind `race` is for those that do."""
+def unpairable(test: Test, run: Run) -> Iterator[tuple[Step, Obstacle]]:
+    """Yield the calls that may have a race, but cannot be repeated."""
+    unknown = Call(tuple(sent for sent in application_requests(run) if sent.keys and not run.call_of(sent)))
+    for call in (*_distinct_calls(run), unknown):
+        obstacle = _UNKNOWN if call is unknown else _obstacle_for(call, test, run)
+        if obstacle is not None and _Footprint(call).is_disturbed_by(_Footprint(call)):
+            yield pair_step(test, call, call), obstacle
+
+
+def _pairs_in(test: Test, run: Run) -> Iterator[tuple[Call, Call]]:
+    """Yield each call with itself and with earlier ones, if one of the two can disturb the other."""
+    calls = [(call, _Footprint(call)) for call in _distinct_calls(run) if not _obstacle_for(call, test, run)]
+    for at, (call, own) in enumerate(calls):
+        for earlier, other in reversed(calls[: at + 1]):
+            # A call that only reads might have written, too, if the same function had not run before.
+            is_preempted = (
+                call.requests[0].caller.path == earlier.requests[0].caller.path
+                and own.reads & other.writes.keys() & other.early_reads
+            )
+            if call.is_async == earlier.is_async and (
+                own.is_disturbed_by(other) or other.is_disturbed_by(own) or is_preempted
+            ):
+                yield call, earlier
+
+
+def _distinct_calls(run: Run) -> list[Call]:
+    """Of equal calls on the same keys, only the first and the last count: one may be close to a limit."""
+    alike: dict[object, dict[object, list[Call]]] = {}
+    for call in dict.fromkeys(map(run.call_of, application_requests(run))):
+        if call is not None and call.role is not Role.CLIENT:
+            alike.setdefault(_course_of(call.requests), {}).setdefault(frozenset(call.after), []).append(call)
+    by_keys = [list(each.values()) for each in alike.values()]
+    chosen = {calls[at] for each in by_keys for calls in (*each[:_MOST_ALIKE], each[-1]) for at in (0, -1)}
+    return sorted(chosen, key=lambda call: call.requests[0].number)
+
+
+def _obstacle_for(call: Call, test: Test, run: Run) -> Obstacle | None:
     others = (
-        sent.call
-        for sent in run.requests
-        if sent.call and sent.call is not call and sent.call.role >= call.role
+        x for x in run.calls if x is not call and x.role >= call.role and x.has_ended and not x.is_detached
     )
-    return call.has_ended and not any(x.began_s < call.ended_s and call.began_s < x.ended_s for x in others)
+    if not test.allows_pairs:
+        return _EXEMPT
+    if call.is_generator:
+        return _GENERATOR
+    if (
+        call.is_detached
+        or not call.has_ended
+        or any(x.began < call.ended and call.began < x.ended for x in others)
+    ):
+        return _NOT_ALONE
+    return (
+        None if any(x.place and x.place.function.startswith(CLIENTS) for x in call.operations) else _UNKNOWN
+    )
 
 
-def _early_reads(call: Call) -> set[bytes]:
-    """The keys that a call may have read before its last round trip."""
-    last = call.requests[-1]
-    early = [each for each in call.requests if each.operation is not last.operation]
-    return {key for sent in early if not sent.has_written for key in sent.keys}
+class _Footprint:
+    """The keys that a call uses. It has sent its `early_reads` before its last round trip."""
 
+    def __init__(self, call: Call) -> None:
+        last = max((sent.number for sent in call.requests if not sent.is_pipelined), default=0)
+        reads = [sent for sent in call.requests if sent.effect is Effect.READ]
+        self.reads = {key for sent in reads for key in sent.keys}
+        self.early_reads = {key for sent in reads if sent.number < last for key in sent.keys}
+        self.writes: dict[bytes, set[Call]] = {}
+        """The operations that have written each key."""
+        for operation in call.operations or [call]:
+            for key in (key for sent in operation.requests if sent.has_written for key in sent.after):
+                self.writes.setdefault(key, set()).add(operation)
 
-def _writes(call: Call) -> set[bytes]:
-    return {key for sent in call.requests if sent.has_written for key in sent.after}
+    def is_disturbed_by(self, other: _Footprint) -> bool:
+        """Whether the other call can make a read stale, or writes in several steps what this one reads."""
+        steps = {operation for key in self.reads for operation in other.writes.get(key, ())}
+        return len(steps) > 1 or not self.early_reads.isdisjoint(other.writes)
 
 
 def _course_of(requests: Iterable[Sent]) -> object:
-    return frozenset((x.caller.called, x.caller.source, x.moment.command, x.has_written) for x in requests)
+    return frozenset((x.caller.called, x.caller.source, x.command, x.has_written) for x in requests)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-from pyredis_cluster.finders.inject.stage import Play
+from collections.abc import Iterator, Sequence
 
 
 class Exploration:
-    """An iterator of plans. Pass the play of each to `add`, which derives further plans from it.
+    """An iterator of plans. Pass the turns of each to `add`, which derives further plans from it.
 
     An *interruption* takes the turn from a call that could go on. A plan has at most `bound` of them.
     """
@@ -23,10 +21,10 @@ class Exploration:
             self.interruptions = count
             yield from plans
 
-    def add(self, plan: list[int], play: Play) -> None:
-        """Add each plan that differs from this play at one turn after the planned ones."""
-        actors = [turn.actor for turn in play.turns]
-        for at, turn in enumerate(play.turns[len(plan) :], len(plan)):
-            count = self.interruptions + (at > 0 and actors[at - 1] in turn.ready)
+    def add(self, plan: list[int], turns: Sequence[tuple[int, Sequence[int]]]) -> None:
+        """Add each plan that differs at one later turn. A turn is a call, and the calls that were ready."""
+        actors = [actor for actor, _ in turns]
+        for at, (actor, ready) in enumerate(turns[len(plan) :], len(plan)):
+            count = self.interruptions + (at > 0 and actors[at - 1] in ready)
             if count < len(self._levels):
-                self._levels[count] += [[*actors[:at], each] for each in turn.ready if each != turn.actor]
+                self._levels[count] += [[*actors[:at], each] for each in ready if each != actor]

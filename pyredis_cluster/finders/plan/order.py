@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.faults import SLOW, Fault, When
-from pyredis_cluster.finders.plan.sampling import Sent, in_turns, points_of, with_turns
+from pyredis_cluster.finders.faults import Fault, Trait, When
+from pyredis_cluster.finders.plan.sampling import in_turns, points_of, with_turns
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.record.failures import Run
+from pyredis_cluster.finders.record.runs import Run, Sent
 
 _MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
 _MOST_ALIKE: Final = 3
@@ -29,7 +29,7 @@ def steps_of(test: Test, kinds: Collection[str]) -> Iterator[Step]:
         is_copy = (
             not step.subject.caller.source and step.subject.shape in located and sent.ending is When.AFTER
         )
-        if not (is_queued or is_own or is_copy or step.subject.moment.command.startswith("flush")):
+        if not (is_queued or is_own or is_copy or step.subject.command.startswith("flush")):
             yield step
 
 
@@ -48,16 +48,15 @@ def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
     """Put the steps into rounds, and leave out further repetitions.
 
     The first round has each site and kind once. The second has their variants, such as
-    another moment or another command of the same line. The rest repeats those. In a round, the faults take
-    turns, the slow ones last. The choice among equal steps depends on a hash, so that a new test changes
-    little of the plan.
+    another moment or another command of the same line. The rest repeats those. The choice among equal
+    steps depends on a hash, so that a new test changes little of the plan.
     """
 
     def preference(pair: tuple[int, Step]) -> tuple[int, ...]:
-        turn, (test, point, sent) = pair
-        cost = int(4 * test.duration_s).bit_length(), len(test.run.requests).bit_length()
+        turn, (test, point, sent, _) = pair
+        cost = len(test.run.requests).bit_length()
         chance = zlib.crc32(f"{seed} {test.name} {point}".encode(errors="replace"))
-        return turn, _MOMENTS.index(point.when), not sent.has_written, *cost, chance
+        return turn, _MOMENTS.index(point.when), not sent.has_written, cost, chance
 
     in_tests = with_turns(steps, lambda step: (step.test, variant_of(step)))
     preferred = [step for _, step in sorted(_first_few(in_tests), key=preference)]
@@ -69,13 +68,16 @@ def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
         [step for turn, step in sorted(at_sites, key=lambda pair: pair[0]) if turn > 1],
         *([step for turn, step in alike if turn == count] for count in range(2, _MOST_ALIKE + 1)),
     ]
-    mixed = [in_turns(each, lambda step: step.point.fault) for each in rounds]
-    return [step for each in mixed for step in sorted(each, key=_is_slow)]
+    return [step for each in rounds for step in each]
 
 
-def _is_slow(step: Step) -> bool:
-    """An outage is quick if the client runs in this process, where its backoff is skipped."""
-    return step.point.fault in SLOW and not (step.point.fault is Fault.OUTAGE and step.sent.caller.client)
+def in_shares(steps: Sequence[Step]) -> list[Step]:
+    """Let the faults take turns, so that each gets its share of any budget. Races get every other step."""
+    mixed = in_turns(
+        sorted(steps, key=lambda step: step.point.fault.has(Trait.SLOW)), lambda step: step.point.fault
+    )
+    runs = in_turns([step for step in mixed if step.needs_run], lambda step: bool(step.calls))
+    return [step for step in steps if not step.needs_run] + runs
 
 
 def _first_few(turns: Iterable[tuple[int, Step]]) -> Iterator[tuple[int, Step]]:
@@ -84,12 +86,12 @@ def _first_few(turns: Iterable[tuple[int, Step]]) -> Iterator[tuple[int, Step]]:
 
 def variant_of(step: Step) -> object:
     """What may send the code down another path: the topology, the call, and the request before in that."""
-    test, point, sent = step
-    if point.is_of_call:  # Its request is from a control run.
+    test, point, sent, _ = step
+    if point.fault.has(Trait.OF_CALL):  # Its request is from a control run.
         return test, point
     caller, topology = sent.caller, (Fault.FAILOVER in sent.faults, Fault.RESHARD_MOVED in sent.faults)
     if point.when is When.AFTER and caller.origin != step.subject.caller.origin:
         return caller.client, point.fault, topology  # Between two calls, only the client meets the fault.
     before = test.run.requests[max(sent.number - 2, 0)]
-    previous = before.moment.command if before is not sent and before.caller == caller else ""
-    return step.site, caller.called, point.fault, point.when, sent.moment.command, previous, topology
+    previous = before.command if before is not sent and before.caller == caller else ""
+    return step.site, caller.called, point.fault, point.when, sent.command, previous, topology

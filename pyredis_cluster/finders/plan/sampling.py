@@ -3,122 +3,15 @@
 from __future__ import annotations
 
 import random
-import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TypeVar
 
-from pyredis_cluster.deployment.events.request_texts import shape_of
-from pyredis_cluster.finders.callers import UNKNOWN, Caller
-from pyredis_cluster.finders.faults import AT_ANY_TIME, CALL_KINDS, KINDS, SLOW, Fault, When
-
-if TYPE_CHECKING:
-    from pyredis_cluster.finders.record.key_states import States
-    from pyredis_cluster.finders.record.runs import Call
+from pyredis_cluster.finders.faults import KINDS, Fault, Trait, When
+from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.record.runs import Sent
 
 _T = TypeVar("_T")
-_POINT: Final = re.compile(
-    r"(\w+):([\w.@-]+):([1-9]\d*)(?::([\w.-]+):([1-9]\d*)|:(after|waiting))?", re.ASCII
-)
-
-
-class Moment(NamedTuple):
-    """Identifies a request across runs: `incr:2` is the second INCR.
-
-    The position among all requests would not do, because a fault adds requests of other commands.
-    An exact moment counts only those with one script and shape of key, as in `eval@9f2c:1`.
-    """
-
-    command: str
-    occurrence: int
-
-    def __str__(self) -> str:
-        return f"{self.command}:{self.occurrence}"
-
-
-@dataclass(slots=True)
-class Sent:
-    """A request that the application has sent.
-
-    `number` is its position in the run, from 1, and `text` its form in reports. `digest` is a hash of its
-    words. `faults` are the faults that are possible at it, whatever the other requests are. `connection`
-    tells the connections of one run apart. `has_written`, `ending` and `after` are set when it has run.
-    """
-
-    number: int
-    moment: Moment
-    text: str
-    digest: int
-    keys: Sequence[bytes]
-    faults: Collection[Fault]
-    has_written: bool = False
-    connection: object = None
-    caller: Caller = UNKNOWN
-    ending: When | None = None
-    """`WAITING` if the client waits afterwards, `AFTER` if it has its reply, and None within MULTI."""
-    exact: Moment | None = None
-    before: States = field(default_factory=dict)
-    after: States = field(default_factory=dict)
-    """The keys that it has used, if the run copies them."""
-    operation: Call | None = None
-    call: Call | None = None
-    """In a traced run, the call of the client and the test's call that have sent it."""
-    is_claim: bool = False
-    """Whether it sets a key only if that is missing, which is how locks are taken."""
-
-    @property
-    def shape(self) -> tuple[str, ...]:
-        """The command, and the pattern of its first key, such as `cart:*`."""
-        return self.moment.command, *map(shape_of, self.keys[:1])
-
-
-class Point(NamedTuple):
-    """One fault at one request. For a stale read, `since` is the first write that the replica lacks.
-    For a concurrent call, it is the first request of the earlier call that runs meanwhile.
-
-    If the command of `at` is used in several ways, `exact` identifies the request. It is no part of the name.
-    """
-
-    fault: Fault
-    at: Moment
-    since: Moment | None = None
-    when: When = When.BEFORE
-    exact: Moment | None = None
-
-    @property
-    def is_of_call(self) -> bool:
-        """Whether the fault happens to the application instead of the servers."""
-        return self.fault.kind in CALL_KINDS
-
-    def is_at(self, sent: Sent) -> bool:
-        """Whether this is the request that gets the fault."""
-        return (self.exact or self.at) in (sent.moment, sent.exact) and (
-            self.fault in sent.faults or self.is_of_call
-        )
-
-    def with_exact_name(self) -> Point:
-        """The same point, with a name that hits the same request even if the order of requests varies."""
-        return self._replace(at=self.exact or self.at, exact=None)
-
-    def __str__(self) -> str:
-        when = self.when is not When.BEFORE and self.when.name.lower()
-        return ":".join(map(str, filter(None, [self.fault.name.lower(), self.at, self.since, when])))
-
-
-def parse_point(text: str) -> Point:
-    """Parse a point as reports print it, such as `lost_reply:incr:2`. Raises ValueError."""
-    found = _POINT.fullmatch(text.lower())
-    fault = Fault.__members__.get(found[1].upper()) if found else None
-    if (
-        found is None
-        or fault is None
-        or (bool(found[4]) != (fault is Fault.STALE_READ) and fault is not Fault.CONCURRENT_CALL)
-        or (found[6] and fault not in AT_ANY_TIME)
-    ):
-        raise ValueError(f"{text!r} is not an injection point from a report, such as lost_reply:incr:2")
-    since = Moment(found[4], int(found[5])) if found[4] else None
-    return Point(fault, Moment(found[2], int(found[3])), since, When[(found[6] or "before").upper()])
 
 
 def points_of(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Iterator[tuple[Point, Sent]]:
@@ -129,7 +22,7 @@ def points_of(requests: Iterable[Sent], kinds: Collection[str] = KINDS) -> Itera
     seen = set()
     for point, sent, previous in _all_points(list(requests), kinds):
         likeness = point.fault, point.when, _likeness(point, sent, previous)
-        if point.fault not in SLOW or likeness not in seen:
+        if not point.fault.has(Trait.SLOW) or likeness not in seen:
             seen.add(likeness)
             yield point, sent
 
@@ -138,7 +31,7 @@ def _likeness(point: Point, sent: Sent, previous: Sent | None) -> object:
     if point.when is When.AFTER:
         return sent.connection  # What an idle client does is the same after each request.
     if sent.caller.source:
-        return sent.caller.source, sent.moment.command
+        return sent.caller.source, sent.command
     # Without lines, the SET after a GET must not be taken for the SET that has prepared the test.
     return sent.shape, point.fault is Fault.RACE and previous and previous.shape
 
@@ -153,10 +46,10 @@ def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[
     latest: dict[object, Sent] = {}
     ordered: dict[tuple[bytes, ...], int] = {}
     racing = _racing(requests) if Fault.RACE.kind in kinds else ()
-    uses = {(sent.moment.command, sent.exact.command) for sent in requests if sent.exact}
+    uses = {(sent.command, sent.exact.command) for sent in requests if sent.exact}
     use_counts = Counter(command for command, _ in uses)
     for sent in requests:
-        exact = sent.exact if use_counts[sent.moment.command] > 1 else None
+        exact = sent.exact if use_counts[sent.command] > 1 else None
         earlier = [writes[key] for key in sent.keys if key in writes]
         written = max(earlier, key=lambda each: each.number, default=None)
         is_possible = {
@@ -179,7 +72,7 @@ def _all_points(requests: list[Sent], kinds: Collection[str]) -> Iterator[tuple[
 
 def _times(fault: Fault, sent: Sent, *, is_last: bool) -> Iterator[When]:
     yield When.BEFORE
-    if fault in AT_ANY_TIME and sent.ending is not None and not (is_last and sent.ending is When.AFTER):
+    if fault.has(Trait.ANY_TIME) and sent.ending is not None and not (is_last and sent.ending is When.AFTER):
         yield sent.ending
 
 

@@ -5,18 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pyredis_cluster.finders.faults import When
-from pyredis_cluster.finders.plan.sampling import Point, Sent
-from pyredis_cluster.finders.record.failures import Run
+from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.points import (
+    Point,
+)
+from pyredis_cluster.finders.record.runs import Call, Run, Sent
 
 
-@dataclass(eq=False, slots=True)
+@dataclass(frozen=True, eq=False, slots=True)
 class Test:
     """A test that has passed without a fault. `run` is the record of that. A command is one test."""
 
     name: str
     run: Run
-    duration_s: float
     allows_pairs: bool = True
     """Whether its calls may be repeated concurrently."""
 
@@ -27,6 +28,13 @@ class Step(NamedTuple):
     test: Test
     point: Point
     sent: Sent
+    calls: tuple[Call, ...] = ()
+    """For `concurrent_call`, the call of that request and the one with which it overlaps."""
+
+    @property
+    def needs_run(self) -> bool:
+        """What a crash leaves behind can be read from the normal run."""
+        return self.point.fault is not Fault.APP_CRASH
 
     @property
     def subject(self) -> Sent:
@@ -40,14 +48,26 @@ class Step(NamedTuple):
     @property
     def site(self) -> str:
         """The call site, or else the shape of the request."""
-        return self.subject.caller.source or self._shape
+        return self.subject.caller.source or _shape_of(self.subject)
 
     @property
     def function(self) -> str:
         """The function of the call site, or else the shape of the request."""
-        return self.subject.caller.function or self._shape
+        return function_of(self.subject)
 
     @property
-    def _shape(self) -> str:
-        command, *keys = self.subject.shape
-        return " ".join([command.upper(), *keys])
+    def functions(self) -> set[str]:
+        """The functions that this step checks."""
+        return {function_of(sent) for call in self.calls for sent in call.requests if sent.keys} or {
+            self.function
+        }
+
+
+def function_of(sent: Sent) -> str:
+    """The function that has sent a request, or else the shape of the request."""
+    return sent.caller.function or _shape_of(sent)
+
+
+def _shape_of(sent: Sent) -> str:
+    command, *keys = sent.shape
+    return " ".join([command.upper(), *keys])

@@ -3,32 +3,43 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.events.request_texts import shape_of
-from pyredis_cluster.execution.declarations.command import BLOCKING, RUNS_COMMANDS
-from pyredis_cluster.finders.faults import Fault, When
-from pyredis_cluster.finders.inject.reordering import can_reorder
+from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, RUNS_COMMANDS, WRITE
+from pyredis_cluster.execution.gate import routed_keys
+from pyredis_cluster.finders.faults import When
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
-    from pyredis_cluster.finders.inject.shard import Shard
+
+_HOUSEKEEPING: Final = frozenset({"connection", "cluster", "sentinel", "server"})
+"""The groups of the commands with which clients greet a server and ask for the topology."""
+_OF_RESHARDING: Final = frozenset({"migrate", "restore-asking"})
 
 
 @dataclass(frozen=True, slots=True)
 class Arrival:
     """The request `argv` of `session`. For EXEC, `keys` are those of all queued requests."""
 
-    shard: Shard
     session: Session
     entry: Entry
     argv: Request
     keys: list[bytes]
     proceed: Proceed
+
+    @classmethod
+    def of(cls, session: Session, argv: Request, proceed: Proceed) -> Arrival | None:
+        """None for a request that is not recorded: a handshake, a topology query or a step of resharding."""
+        entry = session.server.table.find(argv)
+        if entry is None or not entry.takes(len(argv)) or entry.command.name in _OF_RESHARDING:
+            return None
+        if entry.command.group in _HOUSEKEEPING and not entry.command.flags & (WRITE | READONLY):
+            return None
+        return cls(session, entry, argv, routed_keys(session, entry, argv), proceed)
 
     def run(self) -> bool:
         """Execute the request. Returns whether it has changed data, or is a write that is blocked."""
@@ -40,7 +51,7 @@ class Arrival:
     @property
     def connection(self) -> object:
         """A value that tells the connections of one run apart."""
-        return self.shard.node.port, self.session.id
+        return self.session.server.run_id, self.session.id
 
     @property
     def requests(self) -> list[Request]:
@@ -105,17 +116,3 @@ class Arrival:
     def channels(self) -> list[bytes]:
         """The channels or patterns that the request subscribes to."""
         return self.argv[1:] if self.entry.command.name in ("subscribe", "psubscribe", "ssubscribe") else []
-
-    def possible_faults(self) -> Iterator[Fault]:
-        """Yield the faults that the request and the topology allow."""
-        yield from self.shard.possible_faults(self.keys)
-        yield from (Fault.RESTART, Fault.OUTAGE, Fault.BLACK_HOLE)
-        if can_reorder(self.entry, self.argv):
-            yield Fault.REORDERED
-        if self.shard.leaves_behind(self.session):
-            yield Fault.READONLY
-        if self.is_queued:
-            return
-        yield from (Fault.LATE_REPLY, Fault.RACE)
-        if self.expiry_ms is not None and not self.shard.node.is_replica:
-            yield Fault.EXPIRY

@@ -1,4 +1,4 @@
-"""The result of one run of a test, and the classification of its failure."""
+"""The record of an exception, or of another reason why a run has failed."""
 
 from __future__ import annotations
 
@@ -6,24 +6,15 @@ import dis
 import re
 import traceback
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
 from pyredis_cluster.finders.callers import line_of
-from pyredis_cluster.finders.faults import Fault, When
-from pyredis_cluster.finders.inject.waiters import Waiter
-from pyredis_cluster.finders.plan.sampling import Point, Sent
-from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role
-from pyredis_cluster.finders.record.runs import Break, Place, RaceReport
-from pyredis_cluster.finders.record.secrets import quotable
+from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Place, Role
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 """The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
-
-WAITS_FOR_REPLICA: Final = "the client waits for the replica"
-"""The one obstacle that shows a remedy at work."""
-OUR_FAILURE: Final = "pyredis-cluster failed to cause the fault"
 
 _SLIPS: Final = (TypeError, AttributeError, LookupError, NameError)
 _MOST_LINES: Final = 12
@@ -72,6 +63,12 @@ class Failure:
     """The innermost line of the application that the exception has passed."""
     slip: Place | None = None
     """The same line, for an error such as TypeError that no code of the project has raised on purpose."""
+    kind: str = ""
+    """The name of the exception's class."""
+    module: str = ""
+    """The module of that class."""
+    is_deliberate: bool = False
+    """Whether a `raise` statement has raised it."""
 
     @classmethod
     def of(cls, error: BaseException) -> Failure:
@@ -82,7 +79,10 @@ class Failure:
         place = Place.of(*own[0]) if own else None
         text = str(error) if isinstance(error, TookTooLong) else "\n".join(lines[:_MOST_LINES])
         facts = _verdict_of(error), text, line_of(steps), _classes_of(error), is_of_connection(error)
-        return cls(*facts, place=place, slip=place if _is_slip(error) else None)
+        role, is_deliberate = _origin_of(error)
+        is_accident = role is Role.MACHINERY or not (is_deliberate or role is Role.CLIENT)
+        slip = place if isinstance(error, _SLIPS) and is_accident else None
+        return cls(*facts, "", place, slip, type(error).__name__, type(error).__module__, is_deliberate)
 
     @property
     def headline(self) -> str:
@@ -98,84 +98,8 @@ class Failure:
     def likeness(self) -> object:
         """The key by which the report groups failures. Client errors are grouped by exception class."""
         if self.verdict is Verdict.CLIENT_ERROR:
-            return self.text.partition(":")[0]
+            return self.module, self.kind
         return self.line, without_varying(self.text)
-
-
-@dataclass(slots=True)
-class Run:
-    """The record of one run of a test, with the fault at `point`, or without a fault if that is None.
-
-    `hit` is the request that got the fault. If the fault was not injected, `hit` is None, and `obstacle` may
-    give the reason. `story` has the servers' events as lines. `failure` is None if the test passed;
-    `is_allowed` is true if the user accepts that failure.
-    With `is_void`, the run was only delayed by a fault that did not come about, and no failure counts.
-    `when` is the moment at which the fault struck, and `waiters` are the clients that only waited then.
-    """
-
-    point: Point | None
-    requests: list[Sent] = field(default_factory=list)
-    hit: Sent | None = None
-    obstacle: str = ""
-    story: list[str] = field(default_factory=list)
-    failure: Failure | None = None
-    is_allowed: bool = False
-    is_void: bool = False
-    when: When = When.BEFORE
-    waiters: list[Waiter] = field(default_factory=list)
-    duration_s: float = 0.0
-    has_keys: bool = False
-    """Whether the requests have copies of their keys."""
-    is_traced: bool = False
-    has_own_faults: bool = False
-    """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
-    race: RaceReport | None = None
-    breaks: list[Break] = field(default_factory=list)
-    """In a traced run, the connection errors that the client has raised."""
-    passwords: set[bytes] = field(default_factory=set)
-    left: set[bytes] = field(default_factory=set)
-    """The keys of the requests that exist at the end."""
-    expired: set[bytes] = field(default_factory=set)
-    """The keys that expired while the fault took its time."""
-    was_only_slow: bool = False
-    """Whether the client has simply waited for a late reply."""
-    relapse: Failure | None = None
-    """Why the test has failed when it was called again with the same fixtures, after the fault."""
-    has_lost_waiter: bool = False
-    """Whether one of `waiters` has not even come back during that call."""
-    keeps_connections: bool = False
-    """Whether that call has used a connection of the first."""
-    own_error: Exception | None = None
-    """The exception with which our own code has failed during the fault."""
-
-    def quote(self, text: str) -> str:
-        """A text of the user, as a report may show it."""
-        return quotable(text, self.passwords)
-
-    @property
-    def has_restarted_unseen(self) -> bool:
-        """Whether the server has restarted between two requests, so that none of them was lost."""
-        return self.point is not None and self.point.fault is Fault.RESTART and self.when is When.AFTER
-
-    @property
-    def has_lock_expired(self) -> bool:
-        """Whether a key that was taken like a lock has expired while the fault took its time."""
-        return any(sent.is_claim and not self.expired.isdisjoint(sent.keys) for sent in self.requests)
-
-    @property
-    def likeness(self) -> object:
-        """The key by which the report groups failed runs. Those in which a client stays away stand apart."""
-        return self.failure and self.failure.likeness, any(each.missing for each in self.waiters)
-
-    def fail_with(self, error: BaseException, allowed: AllowedErrors) -> None:
-        """Record the exception that ended the run, and whether `allowed` accepts it."""
-        if self.failure is not None and not isinstance(error, TookTooLong):
-            return  # The time limit has ended the fault, which has caused this exception.
-        self.failure = Failure.of(error)
-        if isinstance(allowed, bool):
-            self.is_allowed = allowed and self.failure.verdict is Verdict.CLIENT_ERROR
-        else:
-            self.is_allowed = isinstance(error, allowed)
 
 
 def is_of_connection(error: BaseException) -> bool:
@@ -201,15 +125,15 @@ def _verdict_of(error: BaseException) -> Verdict:
     return Verdict.WRONG_RESULT
 
 
-def _is_slip(error: BaseException) -> bool:
+def _origin_of(error: BaseException) -> tuple[Role, bool]:
+    """Whose code has raised an exception, and whether with a `raise` statement."""
     last = error.__traceback__
     while last is not None and last.tb_next is not None:
         last = last.tb_next
-    if last is None or not isinstance(error, _SLIPS):
-        return False
-    role = PROJECT.role_of(last.tb_frame)
-    is_deliberate = dis.opname[last.tb_frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"
-    return role is Role.MACHINERY or not (is_deliberate or role is Role.CLIENT)
+    if last is None:
+        return Role.APPLICATION, True
+    frame = last.tb_frame
+    return PROJECT.role_of(frame), dis.opname[frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"
 
 
 def _is_assertion(error: BaseException) -> bool:

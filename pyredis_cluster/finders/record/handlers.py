@@ -8,32 +8,18 @@ import linecache
 import traceback
 from functools import lru_cache
 from types import FrameType
-from typing import Final
 
-from pyredis_cluster.finders.project import PROJECT, Role
-from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.record.runs import Break, Call, Place
-
-_AT_ONCE_S: Final = 0.1
+from pyredis_cluster.finders.project import PROJECT, Place, Role
 
 
-def break_of(operation: Call, call: Call, error: BaseException) -> Break:
-    """Describe an error after it has been caught: its traceback then begins with the frame that did so."""
-    steps = [each for each in traceback.walk_tb(error.__traceback__) if PROJECT.role_of(each[0]) is call.role]
-    has_raised = call.error is not None and call.error.is_of_connection
-    has_quit = call.has_ended and call.ended_s < operation.ended_s + _AT_ONCE_S
-    is_fatal = operation.is_root or (call.is_root and (has_raised or has_quit))
-    if not steps or call.role is Role.CLIENT:
-        return Break(call, Failure.of(error), is_fatal=is_fatal)
+def handlers_of(error: BaseException, role: Role) -> tuple[Place | None, Place | None]:
+    """The `handler` and `missed_handler` of a `Break`. The traceback begins where the error was caught."""
+    steps = [each for each in traceback.walk_tb(error.__traceback__) if PROJECT.role_of(each[0]) is role]
+    if not steps or role is Role.CLIENT:
+        return None, None
     users = [each for each in steps if PROJECT.file_of(each[0]).is_users]
     missed = [(frame, line) for frame, at in users or steps if (line := _missed_handler(frame, at, error))]
-    return Break(
-        call,
-        Failure.of(error),
-        handler=Place.of(*steps[0]),
-        missed_handler=Place.of(*missed[-1]) if missed else None,
-        is_fatal=is_fatal,
-    )
+    return Place.of(*steps[0]), Place.of(*missed[-1]) if missed else None
 
 
 def _missed_handler(frame: FrameType, line: int, error: BaseException) -> int:

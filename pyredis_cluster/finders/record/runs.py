@@ -1,109 +1,146 @@
-"""The records of the calls that a test makes into the application, and the application into its client."""
+"""The immutable record of a run. Plans, rules and reports read nothing else."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from types import FrameType
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.finders.project import PROJECT, Role
+from pyredis_cluster.deployment.events.request_texts import shape_of
+from pyredis_cluster.finders.callers import UNKNOWN, Caller
+from pyredis_cluster.finders.faults import Fault, Trait, When
+from pyredis_cluster.finders.points import Moment, Obstacle, Point
+from pyredis_cluster.finders.project import Place, Role
+from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong, Verdict
+from pyredis_cluster.finders.record.key_states import States
+from pyredis_cluster.finders.values import Response, Value
 
 if TYPE_CHECKING:
-    from pyredis_cluster.finders.callers import Caller
-    from pyredis_cluster.finders.plan.sampling import Sent
-    from pyredis_cluster.finders.record.failures import Failure
-    from pyredis_cluster.finders.record.key_states import States
+    from pyredis_cluster.deployment.events.timeline import Event
+
+Words = tuple[bytes, ...]
 
 
-class Place(NamedTuple):
-    """A line such as `shop.py:31`, and its function, such as `shop.py::Cart.pay`."""
+class Effect(Enum):
+    """What a command has done to its keys. In a transaction, each command has an effect, and EXEC none."""
 
-    line: str
-    function: str
-
-    @classmethod
-    def of(cls, frame: FrameType, line: int = 0) -> Place:
-        """A line of a frame's function; by default the current one."""
-        return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
+    NONE = auto()
+    READ = auto()
+    NO_CHANGE = auto()
+    """A write has found nothing to do, as SET NX does if the key exists."""
+    CHANGE = auto()
 
 
-def common_place(first: Caller, second: Caller) -> Place | None:
-    """The innermost function that contains two call sites, at the line that leads to the first."""
-    place = None
-    for (line, function), (other_line, other) in zip(first.path, second.path, strict=False):
-        if function == other:
-            place = Place(line, function)
-        if line != other_line:
-            break
-    return place
+@dataclass(frozen=True, eq=False, slots=True)
+class Sent:
+    """A request of the application. `number` is its position in the run, from 1."""
 
-
-class RaceReport(NamedTuple):
-    """A race between two calls: where it is, the table of its requests, and its fix."""
-
-    place: Place | None
-    text: str
-    advice: str
-
-
-@dataclass(eq=False, slots=True)
-class Call:
-    """One call of a function with a deeper `role` than its caller. A client's call is an *operation*.
-
-    `parent` is the call within which it was made. If the call `is_root` of a thread or task, that is the call
-    which has started the thread or task.
-    """
-
-    role: Role = Role.APPLICATION
-    place: Place | None = None
-    parent: Call | None = None
-    is_root: bool = False
-    is_part: bool = False
-    """Whether this is the project's code within the call of a framework, as a view is."""
-    is_async: bool = False
-    occurrence: int = 0
-    """Identifies the call across runs: 2 for the second call of its function."""
-    is_repeatable: bool = True
-    """False for a generator, which only the test can drive, and for a call outside the test's thread."""
-    requests: list[Sent] = field(default_factory=list)
-    has_ended: bool = False
-    began_s: float = 0.0
-    ended_s: float = 0.0
-    error: Failure | None = None
-    """The exception that the call has raised."""
-    part_error: Failure | None = None
-    """The exception that a part has raised into the framework."""
-    result: str = ""
-    """A description of the values that it has returned or yielded; empty for None."""
-    returns_failure: bool = False
-    """Whether its result stands for an error, as an HTTP response with the status 500 does."""
+    number: int
+    moment: Moment
+    words: tuple[Words, ...]
+    """The beginning of the request, or for EXEC of each request in its transaction."""
+    digest: int
+    """A hash of all its words."""
+    keys: Sequence[bytes]
+    faults: Collection[Fault] = ()
+    """The faults that are possible at it, whatever the other requests are."""
+    has_written: bool = False
+    """Whether data has changed while it ran. For a transaction, that happens at EXEC."""
+    connection: object = None
+    caller: Caller = UNKNOWN
+    ending: When | None = None
+    """`WAITING` if the client waits afterwards, `AFTER` if it has its reply, and None within MULTI."""
+    exact: Moment | None = None
+    is_claim: bool = False
+    """Whether it sets a key only if that is missing, which is how locks are taken."""
+    is_pipelined: bool = False
+    """Whether the client has sent it without waiting for the previous reply."""
+    effect: Effect = Effect.NONE
+    reply: Value = None
+    before: States = field(default_factory=dict)
+    after: States = field(default_factory=dict)
+    """The keys that it has used. Only the search records these, the reply and the effect."""
 
     @property
+    def command(self) -> str:
+        """The command in lower case, such as `script-load`."""
+        return self.moment.command
+
+    @property
+    def shape(self) -> tuple[str, ...]:
+        """The command, and the pattern of its first key, such as `cart:*`."""
+        return self.command, *map(shape_of, self.keys[:1])
+
+    @property
+    def is_write(self) -> bool:
+        """Whether it has changed data, or has tried to."""
+        return self.effect in (Effect.CHANGE, Effect.NO_CHANGE)
+
+    def is_at(self, point: Point) -> bool:
+        """Whether this is the request that gets the fault of a point."""
+        is_named = (point.exact or point.at) in (self.moment, self.exact)
+        return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
+
+
+@dataclass(frozen=True, eq=False)
+class Call:
+    """A call from the test into the application, with all it does in other threads and tasks.
+
+    Its `operations` are the calls from there into the Redis client. Background work is a call of its own, and
+    so is an operation that the test makes itself.
+    """
+
+    requests: tuple[Sent, ...] = ()
+    operations: tuple[Call, ...] = ()
+    result: Value = None
+    """What the caller has got; for a generator, all that it has yielded."""
+    error: Failure | None = None
+    view_error: Failure | None = None
+    """The exception that the project's code has raised into a framework."""
+    role: Role = Role.APPLICATION
+    place: Place | None = None
+    occurrence: int = 0
+    """Identifies the call across runs: 2 for the second call of its function."""
+    began: float = 0
+    ended: float = 0
+    """The order in which the calls of a run have begun and ended. Infinite if this one has not ended."""
+    duration_s: float = 0.0
+    is_root: bool = False
+    """Whether a thread or task begins with it."""
+    is_detached: bool = False
+    """Whether the application has started that thread or task, and has not waited for it."""
+    is_async: bool = False
+    is_generator: bool = False
+    blocks_loop: bool = False
+    """Whether it uses a blocking client inside an event loop."""
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it has returned or raised."""
+        return self.ended < math.inf
+
+    @cached_property
     def before(self) -> States:
         """The state of each key before the first request that used it."""
         return {key: state for sent in reversed(self.requests) for key, state in sent.before.items()}
 
-    @property
+    @cached_property
     def after(self) -> States:
         """The state of each key after the last request that used it."""
         return {key: state for sent in self.requests for key, state in sent.after.items()}
 
     @property
     def crash(self) -> Failure | None:
-        """The error of the call or its part, if that is a slip such as TypeError."""
-        return next((each for each in (self.error, self.part_error) if each and each.slip), None)
+        """The error of the call or its view, if that is a slip such as TypeError."""
+        return next((each for each in (self.error, self.view_error) if each and each.slip), None)
 
-    def whole(self) -> Call:
-        """This call, or the running one of the same role whose part, thread or task it is."""
-        parent = self.parent
-        is_part = self.is_root and parent is not None and parent.role is self.role and not parent.has_ended
-        return parent.whole() if parent is not None and (is_part or self.is_part) else self
-
-    def of_application(self) -> Call:
-        """The test's call that has made this operation; the operation itself if the test has made it."""
-        call = self.whole()
-        is_inner = call.role is Role.CLIENT and call.parent is not None
-        return call.parent.of_application() if call.parent is not None and is_inner else call
+    @property
+    def returns_error(self) -> bool:
+        """Whether a framework has answered with an error status."""
+        return isinstance(self.result, Response) and self.result.is_error
 
 
 class Break(NamedTuple):
@@ -117,3 +154,108 @@ class Break(NamedTuple):
     """An `except` clause on its way that names a built-in class in place of the client's."""
     is_fatal: bool = False
     """Whether a thread or task has ended with this error, or right after it."""
+
+
+class Listener(NamedTuple):
+    """A client that waited in `request` when the fault came. It `is_absent` if it has not done so again."""
+
+    request: Words
+    is_absent: bool
+
+    @property
+    def is_subscriber(self) -> bool:
+        """Whether it waited for messages, and not for an element."""
+        return self.request[0].lower().endswith(b"subscribe")
+
+
+class Injection(NamedTuple):
+    """What became of the fault at `point`. `hit` is its request; None if it has not happened."""
+
+    point: Point | None = None
+    hit: Sent | None = None
+    obstacle: Obstacle | None = None
+    is_void: bool = False
+    """Whether a fault that did not happen has delayed the run, so that no failure counts."""
+    when: When = When.BEFORE
+    events: tuple[Event, ...] = ()
+    listeners: tuple[Listener, ...] = ()
+    expired: frozenset[bytes] = frozenset()
+    """The keys that expired while the fault lasted."""
+    was_only_slow: bool = False
+    """Whether the client has simply waited for a late reply."""
+
+
+class SecondCall(NamedTuple):
+    """The result of calling the test again with the same fixtures, to see whether its clients recover."""
+
+    failure: Failure | None = None
+    has_lost_listener: bool = False
+    keeps_connections: bool = False
+
+
+class Overlap(NamedTuple):
+    """Repeated runs of two calls. In `runs`, the call `paused` stops once while the other one runs.
+
+    `serial` has, for each call, the runs in which it ended before the other began.
+    """
+
+    paused: int
+    runs: Sequence[Run]
+    serial: Sequence[Sequence[Run]]
+
+
+@dataclass(frozen=True, eq=False)
+class Run:
+    """One run of a test, or of a pair of its calls. Only a traced run has `calls` and `breaks`."""
+
+    requests: tuple[Sent, ...] = ()
+    calls: tuple[Call, ...] = ()
+    breaks: tuple[Break, ...] = ()
+    injection: Injection = Injection()  # noqa: RUF009 - a tuple
+    failure: Failure | None = None
+    is_allowed: bool = False
+    """Whether the user accepts that failure."""
+    duration_s: float = 0.0
+    passwords: frozenset[bytes] = frozenset()
+    has_own_faults: bool = False
+    """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
+    second_call: SecondCall = SecondCall()  # noqa: RUF009
+    overlap: Overlap | None = None
+
+    @property
+    def hit(self) -> Sent | None:
+        """The request that has got the fault."""
+        return self.injection.hit
+
+    @cached_property
+    def whole(self) -> Call:
+        """All requests, as if they were one call."""
+        return Call(self.requests)
+
+    def request_at(self, point: Point) -> Sent | None:
+        """The request that a point names."""
+        return next((sent for sent in self.requests if sent.is_at(point)), None)
+
+    def call_of(self, sent: Sent) -> Call | None:
+        """The call that has sent a request, if that is known."""
+        return self._senders.get(sent, (None, None))[0]
+
+    def operation_of(self, sent: Sent) -> Call | None:
+        """The operation that has sent a request, if that is known."""
+        return self._senders.get(sent, (None, None))[1]
+
+    @cached_property
+    def _senders(self) -> dict[Sent, tuple[Call, Call]]:
+        pairs = [(call, operation) for call in self.calls for operation in (call, *call.operations)]
+        return {sent: pair for pair in pairs for sent in pair[1].requests}
+
+    def failed_with(self, error: BaseException, allowed: AllowedErrors) -> Run:
+        """This run with the exception that has ended it, which `allowed` may accept."""
+        if self.failure is not None and not isinstance(error, TookTooLong):
+            return self  # The time limit has ended the fault, which has caused this exception.
+        failure = Failure.of(error)
+        if isinstance(allowed, bool):
+            return replace(
+                self, failure=failure, is_allowed=allowed and failure.verdict is Verdict.CLIENT_ERROR
+            )
+        return replace(self, failure=failure, is_allowed=isinstance(error, allowed))

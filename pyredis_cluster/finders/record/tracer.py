@@ -1,4 +1,4 @@
-"""Records calls with Python's trace function. Only the repeated runs of a bug search are traced."""
+"""Follows the calls of a test with Python's trace function, into any thread or task."""
 
 from __future__ import annotations
 
@@ -6,153 +6,206 @@ import asyncio
 import contextlib
 import dis
 import inspect
+import itertools
 import sys
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
+from functools import wraps
+from threading import Thread
 from types import FrameType
 from typing import Any, Final
+from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.finders.project import PROJECT, Role
+from pyredis_cluster.finders import frameworks
+from pyredis_cluster.finders.project import PROJECT, Place, Role
 from pyredis_cluster.finders.record.failures import Failure, is_of_connection
-from pyredis_cluster.finders.record.handlers import break_of
-from pyredis_cluster.finders.record.runs import Break, Call, Place
-from pyredis_cluster.finders.record.values import describe, is_failure
+from pyredis_cluster.finders.record.gates import gated
+from pyredis_cluster.finders.record.runs import Break, Call, Sent
+from pyredis_cluster.finders.record.spans import Span, assemble
 from pyredis_cluster.finders.senders import Stack, frames_from
+from pyredis_cluster.finders.values import value_of
 from pyredis_cluster.server import real_time
 
-_STARTERS: Final = {"Thread.start": "self", "BaseEventLoop.create_task": "coro", "create_task": "coro"}
-"""The functions that start a thread or task, each with the argument that stands for it."""
-_MOST_CHARACTERS: Final = 5000
+_CURRENT: Final[ContextVar[_Watch | None]] = ContextVar("span", default=None)
+"""The innermost watched frame. Tasks inherit it, and so do the threads of anyio and asgiref."""
+_GENERATOR: Final = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+_MOST_YIELDS: Final = 200
 
 
 class Tracer:
-    """Watches the frames in which a `Role` begins, in this thread and in those that start meanwhile."""
+    """Records a `Span` for each frame at which control passes between test, application and client."""
 
     def __init__(self, on_swallowed: Callable[[], object] = lambda: None) -> None:
         """`on_swallowed` is called when a call returns normally after a connection error."""
         self.on_swallowed = on_swallowed
         self.is_on, self._thread = False, threading.get_ident()
-        self.errors: list[tuple[Call, Call, BaseException]] = []
-        """The arguments of `break_of` for each connection error that an operation has raised."""
-        self._occurrences: Counter[Place | None] = Counter()
-        self._starters: WeakKeyDictionary[object, Call] = WeakKeyDictionary()
+        self.ticks = itertools.count(1)
+        self.errors: list[tuple[Span, BaseException]] = []
+        """The connection errors of operations, and the exceptions of views."""
+        self.senders: dict[int, Span] = {}
+        """The sender of each request, by the request's number."""
+        self.running: list[Span] = []
+        """The test's calls that have not ended."""
+        self._occurrences: Counter[Place] = Counter()
+        self._starters: WeakKeyDictionary[Thread, _Watch | None] = WeakKeyDictionary()
 
     @contextlib.contextmanager
-    def tracing(self, breaks: list[Break]) -> Iterator[None]:
-        """A context that replaces any other trace function. At its end, it fills `breaks`."""
-        before, for_threads, self.is_on = sys.gettrace(), threading.gettrace(), True
-        threading.settrace(self._on_call)
-        sys.settrace(self._on_call)
-        try:
-            yield
-        finally:
-            self.is_on = False
-            sys.settrace(before)
-            threading.settrace(for_threads)
-            breaks += [break_of(*each) for each in self.errors.copy()]
-            self.errors.clear()
+    def tracing(self) -> Iterator[None]:
+        """A context that replaces any other trace function."""
+        before, for_threads = sys.gettrace(), threading.gettrace()
+        usual_start, usual_submit = Thread.start, ThreadPoolExecutor.submit
 
-    def _on_call(self, frame: FrameType, event: str, argument: object) -> Any:
+        @wraps(usual_start)
+        def start(thread: Thread) -> None:
+            if thread.ident is None:
+                # A thread that a fault leaves behind must not block the exit, or print after the report.
+                thread.daemon, vars(thread)["_invoke_excepthook"] = True, lambda thread: None
+                self._starters[thread] = self._current()
+            usual_start(thread)
+
+        def submit(pool: ThreadPoolExecutor, /, *args: Any, **options: Any) -> Any:
+            return usual_submit(pool, self._work_for, self._current(), *args, **options)
+
+        with (
+            gated(self),
+            patch.object(ThreadPoolExecutor, "submit", submit),
+            patch.object(Thread, "start", start),
+        ):
+            self.is_on = True
+            threading.settrace(self._on_call)
+            sys.settrace(self._on_call)
+            try:
+                yield
+            finally:
+                self.is_on = False
+                sys.settrace(before)
+                threading.settrace(for_threads)
+
+    def note_sender(self, number: int, stacks: Iterable[Stack]) -> None:
+        """Note which of the watched frames has sent a request, if these stacks agree on that."""
+        watches: list[list[Any]] = [[frame.f_trace for frame in stack] for stack in stacks]
+        spans = ([x.span for x in each if type(x) is _Watch and x.tracer is self] for each in watches)
+        operations = {each[0].operation() for each in spans if each and each[0].role is not Role.TEST}
+        if len(operations) == 1:
+            self.senders[number] = operations.pop()
+
+    def calls(self, requests: Sequence[Sent]) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
+        """The calls and connection errors of the run. Call this once, after `tracing`."""
+        errors, self.errors = self.errors, []
+        return assemble({x: self.senders[x.number] for x in requests if x.number in self.senders}, errors)
+
+    def wait(self) -> None:
+        """As a `Gate`, begin to trace a thread that is older than the test, with its running frames."""
+        if self.is_on and sys.gettrace() != self._on_call and threading.get_ident() != self._thread:
+            sys.settrace(None)
+            for frame in reversed(frames_from(sys._getframe(1))):
+                frame.f_trace = None
+                frame.f_trace = self._on_call(frame)
+            sys.settrace(self._on_call)
+
+    async def wait_in_task(self) -> None:
+        """The same in a task."""
+        self.wait()
+
+    def _work_for(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
+        _CURRENT.set(submitter)
+        if self.is_on:
+            sys.settrace(self._on_call)
+        return work(*args, **options)
+
+    def _current(self) -> _Watch | None:
+        watch = _CURRENT.get()
+        return watch if watch and watch.tracer is self else self._starters.get(threading.current_thread())
+
+    def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
         if frame.f_trace is not None:  # A coroutine or generator is resumed.
-            return frame.f_trace if type(frame.f_trace) is _Watch else None
+            return frame.f_trace.enter() if type(frame.f_trace) is _Watch else None
         file, outer = PROJECT.file_of(frame), frame.f_back
-        role = file.role
-        if role is Role.MACHINERY:
-            if frame.f_code.co_qualname in _STARTERS:
-                self._note_start(frame)
-        elif not self.is_on:
+        if file.role is Role.MACHINERY:
+            return None
+        if not self.is_on:
             if threading.get_ident() != self._thread:
                 sys.settrace(None)  # This thread has outlived its test.
-        elif role is Role.HELPER or outer is None or PROJECT.file_of(outer)[1:] != file[1:]:
-            return self._begin(frame)
+        elif (
+            file.role is Role.HELPER
+            or outer is None
+            or PROJECT.file_of(outer)[1:] != file[1:]
+            or outer.f_code.co_qualname in frameworks.TRANSPARENT
+        ):
+            span = self._span_for(frame)
+            return span and self.watch(span, frame)
         return None
 
-    def _begin(self, frame: FrameType) -> Any:
-        if (call := self._call_for(frame)) is None:
+    def _span_for(self, frame: FrameType) -> Span | None:
+        role, is_users = PROJECT.role_of(frame), PROJECT.file_of(frame).is_users
+        loop, watch = asyncio._get_running_loop(), self._current()
+        runner, parent = (
+            (threading.get_ident(), loop and id(asyncio.current_task(loop))),
+            watch.span if watch else None,
+        )
+        if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
-        self._occurrences[call.place] += 1
-        call.occurrence = self._occurrences[call.place]
-        is_generator = frame.f_code.co_flags & (inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR)
-        call.is_repeatable = not is_generator and threading.get_ident() == self._thread
-        return self.watch(call, frame)
+        if parent is not None and Role.TEST < role <= parent.role:
+            is_view = is_users and not parent.is_users and parent.role is Role.APPLICATION
+            if runner == parent.runner and not (is_view or _is_wrapped_command(frame)):
+                return None
+            role = max(role, min(parent.role, Role.APPLICATION))
+        self._occurrences[place := Place.of(frame)] += 1
+        is_async = bool(frame.f_code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
+        facts = {
+            "occurrence": self._occurrences[place],
+            "began": next(self.ticks),
+            "is_async": is_async,
+            "is_generator": bool(frame.f_code.co_flags & _GENERATOR),
+            "blocks_loop": loop is not None and not is_async and frame.f_code.co_name != "__await__",
+        }
+        return Span(facts, role, place, is_users, runner, parent, next(iter(self.running[-1:]), None))
 
-    def watch(self, call: Call, frame: FrameType) -> Any:
-        """The local trace function for the frame of a new call."""
-        frame.f_trace_lines, call.is_async = False, bool(frame.f_code.co_flags & inspect.CO_COROUTINE)
-        return _Watch(self, call)
-
-    def _call_for(self, frame: FrameType) -> Call | None:
-        """The record for a frame with which a call begins; None for a frame within a call."""
-        role, outer, parent = PROJECT.role_of(frame), frame.f_back, None
-        if role is Role.TEST:
-            return None
-        is_wrapped = False
-        while outer is not None and outer.f_code.co_qualname not in ("Handle._run", "Runner.run"):
-            outer_role = PROJECT.role_of(outer)
-            if outer_role is Role.TEST:
-                return Call(role, Place.of(frame), parent)
-            if outer_role >= role and not is_wrapped:
-                return _part_for(frame)
-            # A project's wrapper of `execute_command` runs within an operation, but may handle its errors.
-            is_wrapped |= (
-                bool(outer_role) and role is Role.CLIENT and frame.f_code.co_name == "execute_command"
-            )
-            parent, outer = parent or call_in([outer]), outer.f_back
-        return Call(role, Place.of(frame), parent or self._starter(), is_root=parent is None)
-
-    def _note_start(self, frame: FrameType) -> None:
-        started = frame.f_locals.get(_STARTERS[frame.f_code.co_qualname])
-        if isinstance(started, threading.Thread) and started.ident is None:
-            # A thread that a fault leaves behind must not block the exit, or print after the report.
-            started.daemon, vars(started)["_invoke_excepthook"] = True, lambda thread: None
-        if call := call_in(frames_from(frame)) or self._starter():
-            with contextlib.suppress(TypeError):  # There are no weak references to this kind of awaitable.
-                self._starters[started] = call
-
-    def _starter(self) -> Call | None:
-        """The call that has started the current task, or else the current thread."""
-        with contextlib.suppress(RuntimeError, TypeError):
-            if task := asyncio.current_task():
-                return self._starters.get(task.get_coro())
-        return self._starters.get(threading.current_thread())
+    def watch(self, span: Span, frame: FrameType) -> Any:
+        """The local trace function for the frame of a new span."""
+        frame.f_trace_lines = False
+        if span.is_from_test and span.role is Role.APPLICATION and not span.facts["is_generator"]:
+            self.running.append(span)
+        return _Watch(self, span).enter()
 
 
-def _part_for(frame: FrameType) -> Call | None:
-    """The record for the outermost frame of the project within the call of an installed package."""
-    for outer in frames_from(frame.f_back) if PROJECT.file_of(frame).is_users else ():
-        if PROJECT.file_of(outer).is_users:
-            break
-        if call := call_in([outer]):
-            return Call(call.role, Place.of(frame), call, is_part=True) if call.role < Role.CLIENT else None
-    return None
-
-
-def call_in(stack: Stack) -> Call | None:
-    """The innermost call that is recorded in a stack, below the frame of the test."""
-    for frame in stack:
-        watch: object = frame.f_trace
-        if type(watch) is _Watch:
-            return watch.call
-        if PROJECT.role_of(frame) is Role.TEST:
-            break
-    return None
+def _is_wrapped_command(frame: FrameType) -> bool:
+    """A project's wrapper of `execute_command` runs within an operation, but may handle its errors."""
+    if frame.f_code.co_name != "execute_command" or PROJECT.role_of(frame) is not Role.CLIENT:
+        return False
+    outer = frame.f_back
+    while outer is not None and PROJECT.role_of(outer) is Role.MACHINERY:
+        outer = outer.f_back
+    return outer is not None and PROJECT.role_of(outer) is not Role.CLIENT
 
 
 class _Watch:
-    """The local trace function of a call's frame, which records how the call ends."""
+    """The local trace function of a span's frame, which records how the frame ends."""
 
-    def __init__(self, tracer: Tracer, call: Call) -> None:
-        self._tracer, self.call = tracer, call
-        call.began_s = real_time.monotonic()
+    def __init__(self, tracer: Tracer, span: Span) -> None:
+        self.tracer, self.span, self._outer = tracer, span, _CURRENT.get()
+        self._began_s, self._first_activity = real_time.monotonic(), self._activity
         self._error: BaseException | None = None
         self._raised_at = -1
+        self._has_yielded = False
+
+    @property
+    def _activity(self) -> int:
+        return len(self.tracer.senders) + len(self.tracer.errors)
+
+    def enter(self) -> _Watch:
+        """Make this the current span, when its frame begins or is resumed."""
+        if self._has_yielded:
+            self._outer, self._has_yielded = _CURRENT.get(), False
+        _CURRENT.set(self)
+        return self
 
     def __call__(self, frame: FrameType, event: str, argument: Any) -> Any:
-        if not self._tracer.is_on:
-            self._error = None
-        elif event == "exception" and not issubclass(argument[0], StopIteration | StopAsyncIteration):
+        if event == "exception" and not issubclass(argument[0], StopIteration | StopAsyncIteration):
             self._error, self._raised_at = argument[1], frame.f_lasti
             argument[1].__traceback__ = argument[2]  # Python 3.11 sets it only when the error is caught.
         elif event == "return":
@@ -161,27 +214,44 @@ class _Watch:
 
     def _leave(self, frame: FrameType, value: object) -> None:
         """Python reports a return, a yield and an exception alike. The last instruction tells them apart."""
-        call, instruction = self.call, dis.opname[frame.f_code.co_code[frame.f_lasti]]
+        facts, instruction = self.span.facts, dis.opname[frame.f_code.co_code[frame.f_lasti]]
         is_thrown_in = value is None and frame.f_lasti == self._raised_at
-        call.has_ended = instruction not in ("YIELD_VALUE", "RESUME") or is_thrown_in
-        call.ended_s = real_time.monotonic()
-        if value is not None and (call.has_ended or frame.f_code.co_flags & inspect.CO_GENERATOR):
-            (call.whole() if call.is_part else call).returns_failure |= is_failure(value)
-            if (call.requests or type(value) is bool) and len(call.result) < _MOST_CHARACTERS:
-                call.result += describe(value) + ("" if call.has_ended else ", ")
-        if call.has_ended:
-            error, self._error = self._error, None
-            if error is not None and not instruction.startswith("RETURN"):
-                self._fail(error)
-            elif any(each is call for _, each, _ in self._tracer.errors):
-                self._tracer.on_swallowed()
+        if instruction not in ("YIELD_VALUE", "RESUME") or is_thrown_in:
+            _CURRENT.set(self._outer)
+            error, self._error = None if instruction.startswith("RETURN") else self._error, None
+            if self.tracer.is_on:
+                self._end(value, error)
+        elif not facts["is_async"] or type(value).__name__ == "async_generator_wrapped_value":
+            _CURRENT.set(self._outer)
+            self._has_yielded = True
+            if (
+                self._is_result_needed
+                and not facts["is_async"]
+                and len(facts.get("result", ())) < _MOST_YIELDS
+            ):
+                facts["result"] = (*facts.get("result", ()), value_of(value))
 
-    def _fail(self, error: BaseException) -> None:
-        call = self.call
-        if not isinstance(error, GeneratorExit):
-            call.error = Failure.of(error)
-        if call.is_part:
-            call.whole().part_error = call.error
-        is_operation = call.role is Role.CLIENT and call.whole() is call
-        if is_operation and isinstance(error, Exception) and is_of_connection(error):
-            self._tracer.errors.append((call, call.of_application(), error))
+    @property
+    def _is_result_needed(self) -> bool:
+        parent = self.span.parent
+        is_outermost = parent is None or parent.role is Role.TEST or self.span.role is not Role.CLIENT
+        return is_outermost and self._activity != self._first_activity
+
+    def _end(self, value: object, error: BaseException | None) -> None:
+        tracer, span = self.tracer, self.span
+        span.ended, span.ended_s = next(tracer.ticks), real_time.monotonic()
+        span.facts["duration_s"] = span.ended_s - self._began_s
+        if span in tracer.running:
+            tracer.running.remove(span)
+        if value is not None and self._is_result_needed:
+            span.facts["result"], error = frameworks.outcome_of(value)
+        if error is None:
+            if any(each.role is Role.CLIENT and each.call() is span for each, _ in tracer.errors):
+                tracer.on_swallowed()
+        elif span.role is not Role.TEST and not isinstance(error, GeneratorExit):
+            span.facts["error"] = Failure.of(error)
+            is_view = span.is_users and span.parent is not None and not span.parent.is_users
+            if isinstance(error, Exception) and (
+                is_of_connection(error) if span.role is Role.CLIENT else is_view
+            ):
+                tracer.errors.append((span, error))

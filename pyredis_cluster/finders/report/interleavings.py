@@ -1,4 +1,4 @@
-"""Shows a play as a column of requests for each call, and names the fix for a race."""
+"""Shows overlapping calls as columns of requests, and compares their outcome with the serial orders."""
 
 from __future__ import annotations
 
@@ -6,103 +6,102 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import word_text
-from pyredis_cluster.finders.inject.journal import reply_text
-from pyredis_cluster.finders.inject.schedule import Exchange
-from pyredis_cluster.finders.inject.stage import Play
-from pyredis_cluster.finders.judge.comparison import is_like
+from pyredis_cluster.deployment.events.request_texts import request_text, word_text
+from pyredis_cluster.finders.faults import When
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import RaceReport, common_place
+from pyredis_cluster.finders.record.runs import Call, Effect, Run, Sent
+from pyredis_cluster.finders.report.texts import reply_text, result_text
 
 _MOST_ROWS: Final = 14
 _MOST_KEYS: Final = 2
-_REMOVING: Final = ("del", "unlink", "hdel", "lrem", "ltrim", "lpop", "rpop", "srem", "zrem")
-_GENERAL: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
+_WIDTH: Final = 50
 
 
-def report_of(race: Race, names: Sequence[str]) -> RaceReport:
-    """Describe a race between the calls with these names. The paused one is A."""
-    assert race.act is not None
-    play, order, (turn, act) = race.play, [race.paused, 1 - race.paused], race.act
-    read_turn, read = next((each for each in race.stale[::-1] if each[1].keys == act.keys), race.stale[-1])
-    plays = [play, *(race.serial[first][0] for first in order)]
-    keys = [key for key in dict.fromkeys([*read.keys, *act.keys, *play.changes]) if _is_telling(race, key)]
-    keys.sort(key=lambda key: any(is_like(play, each, [key]) for each in race.serial))
-    titles = ("this order:", "A, then B:", "B, then A:")
-    outcomes = [
-        f"{title:12}{outcome_of(each, order, keys)}" for title, each in zip(titles, plays, strict=True)
-    ]
-    lines = [*columns_of(play, order, names, {*read.keys, *act.keys, *keys[:1]}), "", *outcomes]
-    return RaceReport(common_place(read_turn.caller, turn.caller), "\n".join(lines), _fix_for(read, act))
+def race_text(race: Race) -> str:
+    """Describe a race. The paused call is A."""
+    paused, (run, *_), serial = race.overlap
+    order, own = [paused, 1 - paused], [*race.first.keys, *race.second.keys]
+    keys = sorted(race.damaged, key=lambda key: key not in own)
+    names = [_name_of(call) for call in run.calls]
+    outcomes = outcomes_of([run, *(serial[first][0] for first in order)], order, keys)
+    lines = map("{:12}{}".format, ("this order:", "A, then B:", "B, then A:"), outcomes)
+    return "\n".join([*columns_of(run, order, names, {*own, *keys[:1]}), "", *lines])
 
 
-def _is_telling(race: Race, key: bytes) -> bool:
-    return not all(is_like(race.play, plays, [key]) for plays in race.serial)
+def _name_of(call: Call) -> str:
+    """The outermost function of the project in a call, such as a view."""
+    caller = max((sent.caller for sent in call.requests), key=lambda each: each.line == each.source)
+    return caller.called.partition("::")[2].rpartition("<locals>.")[2] or "call"
 
 
 def columns_of(
-    play: Play, order: Sequence[int], names: Sequence[str], keys: Collection[bytes] | None = None
+    run: Run, order: Sequence[int], names: Sequence[str], keys: Collection[bytes] | None = None
 ) -> Iterator[str]:
-    """One line for each request. Of a long play, only those with `keys` are shown, if these are given."""
-    rows = [(turn, each) for turn in play.turns for each in turn.exchanges]
+    """One line for each request. Of a long run, only those with `keys` are shown, if these are given."""
+    columns = {sent: at for at, number in enumerate(order) for sent in run.calls[number].requests}
+    rows = [sent for sent in run.requests if sent in columns]
     if keys is not None and len(rows) > _MOST_ROWS:
-        rows = [(turn, each) for turn, each in rows if any(key in keys for key in each.keys)]
-    cells = [
-        (
-            turn.actor,
-            f"{os.path.basename(turn.caller.source)} {_cut(each.text, 40)} -> {_cut(each.reply, 16)}",
-        )
-        for turn, each in rows
-    ]
-    heads = [f"{_letter(at)}: {names[actor]}" for at, actor in enumerate(order)]
-    width = 3 + max(map(len, [*heads[:-1], *(text for actor, text in cells if actor != order[-1])]))
+        rows = [sent for sent in rows if sent.command != "exec" and any(key in keys for key in sent.keys)]
+    cells = [(columns[sent], _cell_of(sent)) for sent in rows]
+    heads = [f"{_letter(at)}: {names[number]}" for at, number in enumerate(order)]
+    width = 3 + max(map(len, [*heads[:-1], *(text for at, text in cells if at < len(order) - 1)]))
     yield "".join(head.ljust(width) for head in heads).rstrip()
-    yield from (" " * width * order.index(actor) + text for actor, text in cells)
-    if hidden := sum(len(turn.exchanges) for turn in play.turns) - len(rows):
+    yield from (" " * width * at + text for at, text in cells)
+    if hidden := len(columns) - len(rows):
         yield f"(and {hidden} requests for other keys)"
 
 
-def outcome_of(play: Play, order: Sequence[int], keys: Sequence[bytes]) -> str:
-    """The results of the calls, and the values of the first few keys."""
-    results = [f"{_letter(at)} {_cut(play.actors[actor].result, 50)}" for at, actor in enumerate(order)]
-    values = [
-        f"{word_text(key)} {_value_of(play.changes[key]) if key in play.changes else 'is unchanged'}"
-        for key in keys[:_MOST_KEYS]
+def _cell_of(sent: Sent) -> str:
+    request, reply = request_text(list(sent.words[0])), reply_text(sent.reply)
+    if sent.command == "exec":
+        request, reply = "EXEC", "(as above)" if isinstance(sent.reply, tuple) else reply
+    elif sent.effect is Effect.NONE and sent.reply is None:
+        reply = "(waits)" if sent.ending is When.WAITING else "QUEUED"
+    return f"{os.path.basename(sent.caller.source)} {_cut(request, 40)} -> {_cut(reply, 16)}"
+
+
+def outcomes_of(runs: Sequence[Run], order: Sequence[int], keys: Sequence[bytes]) -> Iterator[str]:
+    """For each run, the results of its calls and the first few keys. Long texts show where they differ."""
+    results = [
+        [f"{_letter(at)} {text}" for text in _contrasted([_result_of(run.calls[number]) for run in runs])]
+        for at, number in enumerate(order)
     ]
-    return "; ".join([", ".join(results), *values])
+    values = [[f"{word_text(key)} {text}" for text in _values_of(runs, key)] for key in keys[:_MOST_KEYS]]
+    for at in range(len(runs)):
+        yield "; ".join([", ".join(each[at] for each in results), *(each[at] for each in values)])
 
 
-def _value_of(state: KeyState | None) -> str:
+def _result_of(call: Call) -> str:
+    if call.error is not None:
+        return f"raises {call.error.kind}"
+    return f"returns {result_text(call.result)}" if call.has_ended else "does not end"
+
+
+def _values_of(runs: Sequence[Run], key: bytes) -> list[str]:
+    return _contrasted(
+        [_state_text(x.whole.after[key]) if key in x.whole.after else "is unchanged" for x in runs]
+    )
+
+
+def _state_text(state: KeyState | None) -> str:
     if state is None:
         return "is deleted"
-    words = [each for item in state.items or () for each in item if each is not None]
-    text = reply_text(words[0] if state.type == "string" else words)
-    if state.type == "string" and len(text) > 40:
-        return f"= {_cut(text, 40)} ({state.size} bytes)"
-    is_readable = state.type == "string" or (words[:1] != [b""] and len(text) <= 40)
-    return f"= {text}" if is_readable else f"is a {state.type} of size {state.size}"
+    if not state.items or state.items[0][0] is None:
+        return f"is a {state.type} of size {state.size}"
+    words = [each for item in state.items for each in item if each is not None]
+    text = " ".join(
+        repr(each)[2:-1] or '""' if isinstance(each, bytes) else reply_text(each) for each in words
+    )
+    return f"= {text}" if state.type == "string" else f"= [{text}]"
 
 
-def _fix_for(read: Exchange, act: Exchange) -> str:
-    """The atomic command that replaces the two requests, if there is one."""
-    is_same_key, is_set = read.keys == act.keys, act.command in ("set", "setex", "psetex", "hset", "hmset")
-    is_missing = read.reply == "nil" or (read.command.endswith("exists") and read.reply == "0")
-    is_hash, fix = act.command.startswith("h"), ""
-    if not act.is_attempt:
-        return "Read the value once, and expect that it may be missing."
-    if is_same_key and is_set and is_missing:
-        command = "HSETNX" if is_hash else "SET NX"
-        fix = f"Use {command} and check its reply if the value is only created once. For a counter, use INCR."
-    elif is_same_key and is_set and read.command.endswith("get") and read.reply.lstrip("-").isdecimal():
-        fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}, and check the reply."
-    elif is_same_key and read.command in ("get", "exists") and act.command in ("del", "unlink"):
-        fix = "Use GETDEL."
-    elif read.command in ("lindex", "lrange") and (act.command in _REMOVING or not is_same_key):
-        fix = "Take the element with LPOP or LMOVE."
-    elif is_same_key and act.command in ("sadd", "srem", "zrem", "hdel") and act.reply == "0":
-        fix = f"Go on only if {act.command.upper()} returns 1."
-    return f"{fix} Or {_GENERAL}" if fix else _GENERAL
+def _contrasted(texts: list[str]) -> list[str]:
+    """Cut texts to a width. If that would hide their first difference, skip a part of what they share."""
+    shared = len(os.path.commonprefix(texts)) if len(set(texts)) > 1 else 0  # noqa: RUF071 - no paths
+    if shared > _WIDTH - 10:
+        texts = [f"{text[:11]}...{text[shared - 16 :]}" for text in texts]
+    return [_cut(text, _WIDTH) for text in texts]
 
 
 def _letter(number: int) -> str:

@@ -4,12 +4,25 @@ from __future__ import annotations
 
 import traceback
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
-from pyredis_cluster.finders.engine import Suspect, Tally
+from pyredis_cluster.finders.points import Obstacle
 
 _INTERRUPTED: Final = "after the interruption"
+
+
+@dataclass(kw_only=True)
+class Suspect:
+    """A run that a policy reports. The engine confirms one of each `group` that `needs_proof`."""
+
+    group: str
+    needs_proof: bool = True
+    is_confirmed: bool = False
+    is_flaky: bool = False
+    is_void: bool = False
+    """Whether the test has failed without a fault, too."""
 
 
 @dataclass(kw_only=True)
@@ -26,7 +39,8 @@ class Case(Suspect):
     function: str
     entries: list[str]
     """Its line in a baseline, and then those of further rules that match."""
-    old_entry: str
+    superseded: str
+    """The line that an update of the baseline replaces with those."""
     test: str
     point: str
     condition: str
@@ -42,18 +56,39 @@ class Case(Suspect):
 
 
 @dataclass
+class Tally:
+    """How many points were tried, and why the others were not."""
+
+    tried: int = 0
+    not_reached: Counter[str] = field(default_factory=Counter)
+    left_out: Counter[str] = field(default_factory=Counter)
+    checked: set[tuple[str, str]] = field(default_factory=set)
+    """The functions that have met a fault, each with its kind."""
+    skipped: set[tuple[str, str, str, str]] = field(default_factory=set)
+    """Those that have missed one, each with its kind, the reason and the advice."""
+
+    def skip(self, functions: Iterable[str], kind: str, obstacle: Obstacle) -> None:
+        """Note that a fault was not tried in these functions."""
+        reason = obstacle.reason.removeprefix("because ")
+        self.skipped.update((each, kind, reason, obstacle.advice) for each in functions if obstacle.advice)
+
+    @property
+    def unchecked(self) -> list[tuple[str, str, str, str]]:
+        """The entries of `skipped` that no other run has made up for."""
+        return sorted(each for each in self.skipped if each[:2] not in self.checked)
+
+
+@dataclass
 class Results(Tally):
     """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
 
     `not_passed` counts the tests that have sent requests, but were left out after their first run.
-    `untraced` counts those whose calls there was no time to record.
     `unrepeatable` describes those that have failed later without a fault. `errors` has each reason for which
     the search is incomplete.
     """
 
     tests: int = 0
     not_passed: int = 0
-    untraced: int = 0
     requests: int = 0
     points: int = 0
     breaks: int = 0
@@ -93,4 +128,7 @@ class Results(Tally):
     def merge(self, exported: dict[str, Any]) -> None:
         """Add the result of `export`."""
         for name, value in (exported | {"cases": [Case(**each) for each in exported["cases"]]}).items():
-            setattr(self, name, getattr(self, name) + (Counter(value) if isinstance(value, dict) else value))
+            if isinstance(own := getattr(self, name), Counter | set):
+                own.update(value)
+            else:
+                setattr(self, name, own + value)

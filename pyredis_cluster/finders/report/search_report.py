@@ -11,12 +11,16 @@ from typing import Any, Final
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.engine import DIFFERING
-from pyredis_cluster.finders.faults import CALL_KINDS, Fault
+from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.rules import RULES
 from pyredis_cluster.finders.judge.rules.rule import Level
+from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.results import Case, Results
-from pyredis_cluster.finders.strict import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.finders.report.texts import (
+    CACHED_RESULTS,
+    NO_REQUESTS,
+    notes_on,
+)
 from pyredis_cluster.printable import printable
 
 _MOST_LINES: Final = 6
@@ -27,7 +31,8 @@ _NONE_PASSED: Final = "No fault was tried, because none of the tests that send r
 _OUTDATED: Final = (
     "The baseline is from an older version. Until you update it, some errors are only warnings."
 )
-_OF_REQUESTS: Final = ("stale_read", "expiry", "race", "reordered", *CALL_KINDS)
+_OF_REQUESTS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
+_OF_UNCHECKED: Final = ("function", "kind", "reason", "advice")
 _PUBLIC: Final = (
     *("level", "rule", "outcome", "site", "function", "test", "point"),
     *("condition", "text", "line", "seen", "story", "advice"),
@@ -68,7 +73,9 @@ class Report:
                 json_path.write_text(json.dumps(self._as_json(), indent=2) + "\n", "utf-8")
             if baseline.updates and self._results.tried:
                 entries = [entry for case in self._reported for entry in case.entries]
-                self._closing.append(baseline.save(entries, [case.old_entry for case in self._results.cases]))
+                self._closing.append(
+                    baseline.save(entries, [case.superseded for case in self._results.cases])
+                )
                 if self._results.is_interrupted or self._results.errors:
                     self._closing.append("The search has stopped early, so update the baseline again.")
                 for case, *_ in self._findings:
@@ -123,10 +130,8 @@ class Report:
             yield "Not searched, because they fail when they are repeated without a fault:"
             yield from (f"  {line[: 2 * _WIDTH]}" for line in self._some(results.unrepeatable))
         elif not (results.tried or results.errors or results.is_interrupted):
-            is_cached = self._for_run and DIFFERING in results.not_reached
+            is_cached = self._for_run and DIFFERING.reason in results.not_reached
             yield CACHED_RESULTS if is_cached else "No fault was tried." if results.not_reached else _NO_POINT
-        if results.untraced:
-            yield f"There was no time to search {counted(results.untraced, 'test')} for races and crashes."
         if results.breaks:
             verb = "retries" if 2 * results.retries > results.breaks else "does not retry"
             verb = f"mostly {verb}" if 0 < results.retries < results.breaks else verb
@@ -138,11 +143,22 @@ class Report:
         chosen = [kind for kind in results.chosen if not results.points or kind not in _OF_REQUESTS]
         yield from notes_on(chosen, results.possible, for_run=self._for_run)
         yield from (f"{count} not reached, because {why}." for why, count in results.not_reached.items())
+        yield from self._unchecked()
         if counts := Counter(case.rule for case in self._dismissed).most_common():
             listing = (
                 "" if self._is_verbose else f" ({'--faults-json' if self._for_run else '-v'} lists them)"
             )
             yield f"Dismissed as expected{listing}: {', '.join(f'{count} {rule}' for rule, count in counts)}."
+
+    def _unchecked(self) -> Iterator[str]:
+        groups: dict[tuple[str, str], list[tuple[str, str]]] = {}
+        for function, kind, reason, advice in self._results.unchecked:
+            groups.setdefault((reason, advice), []).append((function, kind))
+        for (reason, advice), missed in groups.items():
+            functions, kinds = (sorted(set(each)) for each in zip(*missed, strict=True))
+            yield f"Not checked with {', '.join(kinds)} ({reason}):"
+            yield f"  {', '.join(self._some(functions))}"
+            yield f"  {advice}"
 
     def _summary(self) -> str:
         results, levels = self._results, Counter(case.level for case, *_ in self._findings)
@@ -162,6 +178,7 @@ class Report:
             **{name: list(map(self._described, groups)) for name, groups in lists.items()},
             "failed": [case.point for cases in self._findings for case in cases],
             **{name: getattr(results, name) for name in (*copied, "errors", "unrepeatable")},
+            "unchecked": [dict(zip(_OF_UNCHECKED, each, strict=True)) for each in results.unchecked],
             "not_applicable": [
                 kind for kind in dict.fromkeys(results.chosen) if kind not in results.possible
             ],

@@ -13,9 +13,11 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.sampling import Point
-from pyredis_cluster.finders.record.failures import Run
-from pyredis_cluster.finders.strict import Choice
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import (
+    Point,
+)
+from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
 from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place
 from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, ended_after
@@ -37,12 +39,14 @@ class Attempt:
     choice: Choice
     watch: Watch = lambda injector, error_of: contextlib.nullcontext()
     options: dict[str, bool] = field(default_factory=dict)
-    run: Run = field(init=False)
+    injector: Injector | None = None
     error: BaseException | None = None
     reports: list[pytest.TestReport] = field(default_factory=list)
 
-    def __post_init__(self) -> None:
-        self.run = Run(self.point)
+    @property
+    def run(self) -> Run:
+        """The record, without the test's exception. It is empty if a fixture has failed."""
+        return self.injector.record() if self.injector else Run(injection=Injection(self.point))
 
 
 class Attempts(ChildProcessHooks):
@@ -99,7 +103,7 @@ class Attempts(ChildProcessHooks):
             yield
             return
         with injector_in_place(attempt.point, attempt.choice, **attempt.options) as injector:
-            attempt.run = injector.run
+            attempt.injector = injector
             with injector.noting_own_errors(), attempt.watch(injector, lambda: attempt.error):
                 with ended_in_time(injector, attempt.limit_s):
                     outcome = yield

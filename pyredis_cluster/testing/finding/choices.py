@@ -10,12 +10,19 @@ from typing import Any
 import pytest
 
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.faults import CALL_KINDS, split_kinds
+from pyredis_cluster.finders.faults import (
+    CALL_KINDS,
+    split_kinds,
+)
 from pyredis_cluster.finders.names import NAMES
-from pyredis_cluster.finders.plan.sampling import Point, parse_point
-from pyredis_cluster.finders.project import PROJECT
-from pyredis_cluster.finders.record.failures import AllowedErrors
-from pyredis_cluster.finders.strict import Choice
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import (
+    Point,
+    parse_point,
+)
+from pyredis_cluster.finders.record.failures import (
+    AllowedErrors,
+)
 from pyredis_cluster.testing.finding.options import is_search
 from pyredis_cluster.testing.fixtures.ini_values import configured_path, option_path, text_of
 
@@ -88,8 +95,6 @@ def baseline_of(config: pytest.Config) -> Baseline:
     path = option_path(config, given) if given else configured_path(config, in_ini) if in_ini else None
     try:
         updates = config.option.redis_baseline_update
-        baseline = Baseline(path, NAMES, updates=updates, update_option="--redis-baseline-update")
+        return Baseline(path, NAMES, updates=updates, update_option="--redis-baseline-update")
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
-    PROJECT.has_old_baseline = baseline.is_outdated
-    return baseline

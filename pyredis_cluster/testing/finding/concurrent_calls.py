@@ -2,90 +2,148 @@
 
 from __future__ import annotations
 
-import inspect
-from collections.abc import Callable
+import asyncio
+import contextlib
+import contextvars
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from types import FrameType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of
-from pyredis_cluster.finders.judge.races import NOT_SERIAL, NotSerialError, find_race
-from pyredis_cluster.finders.plan.sampling import Point
-from pyredis_cluster.finders.record.client_hooks import GATE
-from pyredis_cluster.finders.record.failures import Run
-from pyredis_cluster.finders.record.runs import Call
+from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of, with_own_clients
+from pyredis_cluster.finders.inject.stage import Stage
+from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
+from pyredis_cluster.finders.race_search import NOT_SERIAL, find_race
+from pyredis_cluster.finders.record.gates import GATE, gated
+from pyredis_cluster.finders.record.runs import Call, Overlap
+from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.report.interleavings import report_of
-from pyredis_cluster.testing.finding.interleavings import stage_for
+from pyredis_cluster.testing.finding.saved_data import saved_data
+from pyredis_cluster.testing.loops import current_loop
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
-_PATIENCE_S: Final = 1.5
+_TIMEOUT_S: Final = 1.5
+
+
+class _Start(NamedTuple):
+    """A call that is about to run, and the functions that restore its arguments and the servers' data."""
+
+    invocation: partial[Any]
+    rewind: Callable[[], None]
+    restore: Callable[[], None]
 
 
 class PairTracer(Tracer):
-    """Waits for the calls that `point` names in the `normal` run. The result is in `run`.
+    """Waits for a `pair` of calls from the normal run, the later one first. Then the test goes on as usual.
 
-    A blocking pair runs within the trace function. That cannot await, so for an asynchronous pair this is the
-    `Gate` of the test's own call. Afterwards the test goes on with its earlier data.
+    A blocking pair runs within the trace function. That cannot await, so an asynchronous pair runs in a task
+    of its own, while this `Gate` holds the first request of the test's call.
     """
 
-    def __init__(self, point: Point, normal: Run, *, keeps_stack: bool) -> None:
+    def __init__(self, pair: Sequence[Call], *, keeps_stack: bool) -> None:
         super().__init__()
-        calls = {sent.moment: sent.call for sent in normal.requests if sent.call is not None}
-        self._pair = [calls[point.at], calls[point.since or point.at]]
-        self._invocations: dict[Call, partial[Any]] = {}
-        self._rewind: Callable[[], None] | None = None
-        self._keeps_stack = keeps_stack
-        self.run = Run(point, passwords=normal.passwords)
+        self._pair, self._keeps_stack = pair, keeps_stack
+        self._blocks_loop = any(call.blocks_loop for call in pair)
+        self._starts: dict[Call, _Start] = {}
+        self._saving = contextlib.ExitStack()
+        self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
+        self._searching: Future[None] | None = None
+        self.obstacle: Obstacle | None = DIFFERING
+        self.overlap: Overlap | None = None
+        self.own_error: Exception | None = None
         self.stopped: BaseException | None = None
         """With `keeps_stack`, an exception from where the paused call was about to go on."""
 
-    def watch(self, call: Call, frame: FrameType) -> Any:
-        for wanted in self._pair:
-            if (wanted.place, wanted.occurrence) == (call.place, call.occurrence):
-                self._invocations[wanted] = invocation_of(frame)
-        if not all(each in self._invocations for each in self._pair):
-            return super().watch(call, frame)
-        self.is_on, self._rewind = False, rewinder_of(self._invocations.values())
-        if frame.f_code.co_flags & inspect.CO_COROUTINE:
+    @contextlib.contextmanager
+    def tracing(self) -> Iterator[None]:
+        with self._saving, super().tracing():
+            yield
+
+    def watch(self, span: Span, frame: FrameType) -> Any:
+        for call in set(self._pair):
+            if (call.place, call.occurrence) == (span.place, span.facts["occurrence"]):
+                invocation = with_own_clients(invocation_of(frame), blocks_loop=self._blocks_loop)
+                self._starts[call] = _Start(
+                    invocation, rewinder_of([invocation]), self._saving.enter_context(saved_data())
+                )
+        if not all(call in self._starts for call in self._pair):
+            return super().watch(span, frame)
+        self.is_on, self.obstacle = False, NOT_SERIAL  # unless the search gets to its end
+        if self._blocks_loop or not self._pair[0].is_async:
+            at_once(self._search(in_tasks=False))
+        elif loop := current_loop():
+            self._due.append((loop, contextvars.copy_context()))
             GATE.set(self)
-        else:
-            at_once(self._search(is_async=False))
         return None
 
-    def wait(self, payload: bytes, caller: Caller) -> None:
-        """Give up: other tasks cannot run while a coroutine waits for a blocking client."""
-        GATE.set(None)
-        self.run.obstacle = "a coroutine uses a blocking client"
+    def wait(self) -> None:
+        if current_loop() is None and (searching := self._search_to_wait_for()):
+            searching.result()
 
-    async def wait_in_task(self, payload: bytes, caller: Caller) -> None:
-        """Search before the first request of the test's own call."""
-        GATE.set(None)
-        await self._search(is_async=True)
+    async def wait_in_task(self) -> None:
+        if searching := self._search_to_wait_for():
+            await asyncio.wrap_future(searching)
 
-    async def _search(self, *, is_async: bool) -> None:
-        rewind, self._rewind = self._rewind, None
-        if rewind is None:
-            return
-        calls, run = [self._invocations[each] for each in self._pair], self.run
-        resume, run.obstacle = rewinder_of(calls), NOT_SERIAL  # unless the search gets to its end
-        patience_s = _PATIENCE_S + max(each.ended_s - each.began_s for each in self._pair)
+    def _search_to_wait_for(self) -> Future[None] | None:
+        """The test's call waits. Behind a socket, it is known only by being the first to send."""
+        if self._due:
+            loop, context = self._due.pop()
+            self._searching = context.run(asyncio.run_coroutine_threadsafe, self._search(in_tasks=True), loop)
+            return self._searching
+        return self._searching if GATE.get() is self else None
+
+    def _call(self, call: Call) -> Any:
+        invocation = with_own_clients(self._starts[call].invocation, blocks_loop=self._blocks_loop)
+        if not (call.is_async and self._blocks_loop):
+            return invocation()
+        with ThreadPoolExecutor(1) as thread:  # Such calls can only overlap in two loops, as in two workers.
+            return thread.submit(contextvars.copy_context().run, lambda: asyncio.run(invocation())).result()
+
+    def _reset_to(self, call: Call) -> None:
+        self._starts[call].restore()
+        for each in (*self._pair, call):
+            self._starts[each].rewind()
+
+    async def _search(self, *, in_tasks: bool) -> None:
+        stage = Stage(
+            [partial(self._call, call) for call in self._pair],
+            _TIMEOUT_S,
+            is_async=in_tasks,
+            usual=self._pair,
+        )
+        resume = rewinder_of(start.invocation for start in self._starts.values())
         try:
-            with stage_for(calls, is_async, patience_s, rewind) as stage:
-                if race := await find_race(stage, [each.error is not None for each in self._pair]):
-                    run.race = report_of(
-                        race, [each.func.__qualname__.rpartition("<locals>.")[2] for each in calls]
-                    )
-                    if self._keeps_stack:
-                        plan = [turn.actor for turn in race.play.turns]
-                        self.stopped = (
-                            (await stage.play(plan, stop_at=race.resumed)).actors[race.paused].error
-                        )
-            run.hit, run.obstacle = self._pair[0].requests[0], ""
-        except NotSerialError as error:
-            run.obstacle = str(error)
+            with gated(stage), EVERYWHERE.by(stage):
+                self.obstacle = await self._from_each_start(stage)
         except Exception as error:
-            run.own_error = error
+            self.own_error = error
         finally:
+            self._starts[self._pair[0]].restore()
             resume()
+
+    async def _from_each_start(self, stage: Stage) -> Obstacle | None:
+        """Search from the data before the later call, and from the data before the earlier one."""
+        obstacle, starts = None, list(dict.fromkeys(self._pair))
+        for start in starts:
+            stage.reset = partial(self._reset_to, start)
+            try:
+                usual = {number: call for number, call in enumerate(self._pair) if call is start}
+                self.overlap = await find_race(stage, range(len(starts)), usual)
+            except NotReachedError as error:
+                obstacle = error.obstacle
+            if self.overlap is not None:
+                if self._keeps_stack:
+                    self.stopped = await _stop_in(stage, self.overlap)
+                return None
+        return obstacle
+
+
+async def _stop_in(stage: Stage, overlap: Overlap) -> BaseException | None:
+    """Repeat a race, and end the paused call with an exception when it is about to go on."""
+    paused, calls = overlap.paused, overlap.runs[0].calls
+    turns = [(each.requests[0].number, at) for at in (0, 1) for each in calls[at].operations if each.requests]
+    plan = [at for _, at in sorted(turns)]
+    async with stage.played(plan, stop_at=plan.index(paused, plan.index(1 - paused))) as play:
+        return play.actors[paused].error

@@ -10,25 +10,38 @@ from typing import Any
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import Trial
-from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
+from pyredis_cluster.finders.faults import (
+    KINDS,
+    OUTAGE_S,
+    checked_kinds,
+)
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.sampling import Point, parse_point
-from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, Run, TookTooLong, Verdict
-from pyredis_cluster.finders.strict import BUDGET, Campaign, Choice
-from pyredis_cluster.server import real_time
+from pyredis_cluster.finders.plan.choice import BUDGET, Choice
+from pyredis_cluster.finders.points import (
+    Point,
+    parse_point,
+)
+from pyredis_cluster.finders.record.failures import (
+    AllowedErrors,
+    Failure,
+    TookTooLong,
+    Verdict,
+)
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.time_limit import ended_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 
 @contextlib.contextmanager
-def injecting(point: Point | None, limit_s: float | None, choice: Choice | None = None) -> Iterator[Run]:
+def injecting(point: Point | None, limit_s: float | None, choice: Choice | None = None) -> Iterator[Injector]:
     """A context in which the servers of this process have the fault at `point`, or only count requests.
 
     After `limit_s` seconds, the main thread gets the exception TookTooLong.
     """
     with injector_in_place(point, choice or Choice()) as injector, ended_in_time(injector, limit_s):
-        yield injector.run
+        yield injector
 
 
 @contextlib.contextmanager
@@ -55,7 +68,7 @@ def injector_in_place(
         SHARED.before_stop = None
         if injector.loop is not None and SHARED.runs(injector.loop):
             SHARED.run(injector.end())
-        injector.result()
+        injector.close()
 
 
 @contextlib.contextmanager
@@ -80,7 +93,7 @@ def ended_in_time(injector: Injector, limit_s: float | None) -> contextlib.Abstr
 
     def late(text: str) -> None:
         # The test may swallow the exception, and go on to wait for a thread that hangs in the fault.
-        injector.run.failure = injector.run.failure or Failure(Verdict.NO_END, text)
+        injector.timeout = Failure(Verdict.NO_END, text)
         injector.cut_short()
 
     return ended_after(limit_s, late)
@@ -109,21 +122,21 @@ def try_faults(
         raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
     choice = Choice(kinds, budget, seed, timeout_s, outage_s)
     checked_kinds([parse_point(at).fault.kind] if at else [])
-    began_s = real_time.monotonic()
     with injecting(parse_point(at) if at else None, None, choice) as first:
         test()
     if at:
-        return f"{at} {'was replayed' if first.hit else 'was not reached'}"
-    campaign = Campaign(choice, first, real_time.monotonic() - began_s)
+        return f"{at} {'was replayed' if first.record().hit else 'was not reached'}"
+    campaign = Campaign(choice, first.record())
     replay = 'at="{}"'.format
 
     async def execute(trial: Trial) -> Run:
-        with injecting(trial.point, trial.limit_s, choice) as run:
+        errors = []
+        with injecting(trial.point, trial.limit_s, choice) as injector:
             try:
                 test()
             except (Exception, TookTooLong) as error:
-                run.fail_with(error, allow_errors)
-        return run
+                errors.append(error)
+        return injector.record().failed_with(errors.pop(), allow_errors) if errors else injector.record()
 
     try:
         at_once(campaign.work(execute))

@@ -11,9 +11,21 @@ import pytest
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import Trial
-from pyredis_cluster.finders.plan.sampling import Point
-from pyredis_cluster.finders.record.failures import AllowedErrors, Run
-from pyredis_cluster.finders.strict import NO_REQUESTS, Campaign, Choice, condition_of, notes_on
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import (
+    Point,
+)
+from pyredis_cluster.finders.record.failures import (
+    AllowedErrors,
+)
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.report.texts import (
+    NO_REQUESTS,
+    condition_of,
+    listener_text,
+    notes_on,
+)
+from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, argument_for, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
@@ -95,14 +107,14 @@ class FaultHooks:
         self, item: pytest.Item, first: Attempt, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
         (setup, call, teardown), choice = first.reports, first.choice
-        campaign = Campaign(choice, first.run, call.duration)
+        campaign = Campaign(choice, first.run)
         without_pytest_timeout(item)
 
         async def execute(trial: Trial) -> Run:
             attempt = self._attempts.run(item, Attempt(trial.point, trial.limit_s, choice))
-            if attempt.error is not None and not isinstance(attempt.error, pytest.skip.Exception):
-                attempt.run.fail_with(attempt.error, allowed)
             call.duration += sum(report.duration for report in attempt.reports)
+            if attempt.error is not None and not isinstance(attempt.error, pytest.skip.Exception):
+                return attempt.run.failed_with(attempt.error, allowed)
             return attempt.run
 
         with Progress(item.config, len(campaign.plan)) as progress:
@@ -160,7 +172,9 @@ def _needs_fork(item: pytest.Item) -> bool:
 def _of_replay(attempt: Attempt) -> _Tally:
     run = attempt.run
     outcome = f"{'passes' if attempt.error is None else 'fails'} {condition_of(run)}"
-    return _Tally(int(run.hit is not None), 1, "; ".join([outcome, *map(str, run.waiters)]), True)
+    return _Tally(
+        int(run.hit is not None), 1, "; ".join([outcome, *map(listener_text, run.injection.listeners)]), True
+    )
 
 
 def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import inspect
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.inject.journal import Journal
 from pyredis_cluster.finders.inject.stage import Play, Stage
 from pyredis_cluster.finders.plan.interleavings import Exploration
-from pyredis_cluster.finders.record.client_hooks import gates_in_place
+from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.report.interleavings import columns_of, outcome_of
+from pyredis_cluster.finders.record.gates import gated
+from pyredis_cluster.finders.report.interleavings import columns_of, outcomes_of
 from pyredis_cluster.printable import printable
-from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.loops import current_loop
+from pyredis_cluster.testing.finding.saved_data import saved_data
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Errors = type[Exception] | tuple[type[Exception], ...]
@@ -62,22 +59,6 @@ async def async_try_interleavings(
     return await _explore(calls, _Claim(check, allow_errors), interruptions, timeout_s, is_async=True)
 
 
-@contextlib.contextmanager
-def stage_for(calls: Sequence[Callable[[], Any]], is_async: bool, *options: Any) -> Iterator[Stage]:
-    """A stage on the servers of this process, with the last fields of `Stage`. It undoes its writes."""
-    journal = Journal(lambda: [x for group in list(EVERYWHERE.groups) for x in group.surroundings.servers])
-    stage = Stage(calls, is_async, journal, _in_loop, *options)
-    with EVERYWHERE.by(journal):
-        try:
-            yield stage
-        finally:
-            stage.undo()
-
-
-def _in_loop(loop: asyncio.AbstractEventLoop | None, function: Callable[[], Any]) -> Any:
-    return SHARED.call(function) if loop and SHARED.runs(loop) and current_loop() is not loop else function()
-
-
 class _Claim(NamedTuple):
     check: Callable[[list[Any]], object]
     allowed: Errors
@@ -96,7 +77,7 @@ class _Claim(NamedTuple):
         ]
         if errors:
             return errors[0]
-        if not any(turn.payload and turn.exchanges for turn in play.turns):
+        if not any(turn.caller and turn.requests for turn in play.schedule.turns):
             raise ValueError(
                 "the calls sent no request with redis-py or valkey-py to a server of this process"
             )
@@ -128,22 +109,32 @@ async def _explore(
         raise ValueError("interruptions must be at least 0, and timeout_s above 0")
     exploration, count = Exploration(bound), 0
     bad: list[tuple[int, Play, BaseException]] = []
-    with gates_in_place(), stage_for(calls, is_async, timeout_s) as stage:
-        for plan in exploration:
-            if bad and (bad[0][0] < exploration.interruptions or bad[-1][1].is_stuck):
-                break
-            play, count = await stage.play(plan), count + 1
-            exploration.add(plan, play)
-            if error := await claim.error_of(play, is_async=is_async):
-                bad.append((exploration.interruptions, play, error))
+    stage = Stage(calls, timeout_s, is_async=is_async)
+    with saved_data() as stage.reset, gated(stage), EVERYWHERE.by(stage):
+        try:
+            for plan in exploration:
+                if bad and (bad[0][0] < exploration.interruptions or bad[-1][1].is_stuck):
+                    break
+                async with stage.played(plan) as play:
+                    if error := await claim.error_of(play, is_async=is_async):
+                        bad.append((exploration.interruptions, play, error))
+                exploration.add(plan, [(turn.actor, turn.ready) for turn in play.schedule.turns])
+                count += 1
+        except NotReachedError as refusal:
+            raise ValueError(
+                f"these functions cannot overlap, because {refusal}. {refusal.obstacle.advice}"
+            ) from None
+        finally:
+            stage.reset()
     if not bad:
         return f"{counted(count, 'order')} passed, with up to {counted(bound, 'interruption')}"
-    needed, play, error = min(bad, key=lambda each: len(each[1].turns))
+    needed, play, error = min(bad, key=lambda each: len(each[1].schedule.turns))
     order, names = range(len(calls)), [getattr(getattr(x, "func", x), "__name__", "call") for x in calls]
     lines = [
         f"this order fails, with {counted(needed, 'interruption')}:",
-        *columns_of(play, order, names),
+        *columns_of(play.run, order, names),
         "",
     ]
-    lines += [outcome_of(play, order, list(play.changes)), Failure.of(error).text]
+    changed = [key for key, state in play.run.whole.after.items() if state != play.run.whole.before[key]]
+    lines += [*outcomes_of([play.run], order, changed), Failure.of(error).text]
     raise AssertionError(printable("\n".join(lines))) from error

@@ -16,12 +16,13 @@ from typing import Any, Final
 import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
+from pyredis_cluster.finders.faults import search_kinds
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.search_report import Report
-from pyredis_cluster.finders.search import Request, Search, search_kinds
+from pyredis_cluster.finders.search import Request, Search
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempts, argument_for
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
@@ -71,13 +72,11 @@ class SearchHooks:
         if self._attempts.current is not None or self._forked.is_in_child:
             yield
             return
-        began_s = real_time.monotonic()
         with injector_in_place(None, self._request.choice, finds_lines=True) as injector:
             yield
-        if injector.run.requests:
+        if (run := injector.record()).requests:
             self._items[item.nodeid] = item
-            duration_s, is_exempt = real_time.monotonic() - began_s, item.get_closest_marker(NO_PAIRS)
-            self._tests[item.nodeid] = Test(item.nodeid, injector.run, duration_s, not is_exempt)
+            self._tests[item.nodeid] = Test(item.nodeid, run, not item.get_closest_marker(NO_PAIRS))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Leave out tests that do not pass."""
@@ -114,15 +113,15 @@ class SearchHooks:
     def _search(self, suite_s: float) -> None:
         request, is_limited = self._request, "budget" not in self._options.overrides
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
-        patience = TimeBudget(request.choice, request.stretched(limit_s), is_impatient=is_limited)
-        search = Search(list(self._tests.values()), request, patience)
+        time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
+        search = Search(list(self._tests.values()), request, time)
         runs = SearchRuns(self._attempts, self._items, request.choice, self._options.allowed_errors)
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
         with _without_warnings():
             try:
-                at_once(search.plan_calls(runs.execute))
+                at_once(search.complete_plan(runs.execute))
                 with Progress(self._config, len(search.plan)) as progress:
                     at_once(search.work(runs.execute, progress.advance))
             except (KeyboardInterrupt, pytest.exit.Exception):

@@ -6,6 +6,7 @@ import contextlib
 import gc
 import traceback
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -16,12 +17,23 @@ from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
+from pyredis_cluster.finders.judge.races import race_in
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import (
+    Obstacle,
+)
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.record.client_hooks import gates_in_place
-from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, Run, TookTooLong
+from pyredis_cluster.finders.record.failures import (
+    AllowedErrors,
+    Failure,
+    TookTooLong,
+)
+from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.strict import Choice
-from pyredis_cluster.server import real_time
+from pyredis_cluster.finders.report.interleavings import race_text
+from pyredis_cluster.finders.report.texts import (
+    quoted,
+)
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
@@ -50,66 +62,82 @@ class SearchRuns:
         item = self._items[trial.test.name]
         with contextlib.suppress(Exception):  # The tests have shown what the teardown of fixtures raises.
             item.session._setupstate.teardown_exact(item)
-        if trial.point is not None and trial.normal is not None and trial.point.is_of_call:
-            keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-            return self._pair(item, trial, PairTracer(trial.point, trial.normal, keeps_stack=keeps_stack))
-        options = {"finds_lines": True, "copies_keys": True, "is_follow_up": trial.is_follow_up}
-        attempt = Attempt(
-            trial.point, trial.limit_s, self._choice, partial(self._watching, item, trial), options
+        if trial.calls:
+            return self._pair(item, trial)
+        options = {"finds_lines": True, "is_detailed": True, "is_follow_up": trial.is_follow_up}
+        runs: list[Run] = []
+        attempt = self._attempt(
+            item,
+            Attempt(
+                trial.point, trial.limit_s, self._choice, partial(self._watching, item, trial, runs), options
+            ),
         )
-        run, error = self._attempts.run(item, attempt).run, attempt.error
-        if run.own_error is not None:  # pytest has taken it for a failure of the test.
-            raise run.own_error
+        run, error = (
+            replace(runs[-1], injection=attempt.run.injection) if runs else attempt.run,
+            attempt.error,
+        )
         if len(attempt.reports) < 3 and error is not None:
             if _is_ours(error):
                 raise RuntimeError(f"the servers could not be prepared for {item.nodeid}") from error
-            run.fail_with(error, allowed=False)
-            run.obstacle = f"a fixture fails after an earlier fault ({run.quote(Failure.of(error).headline)})"
+            failure = Failure.of(error)
+            reason = f"a fixture fails after an earlier fault ({quoted(run, failure.headline)})"
+            obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
+            run = Run(injection=Injection(trial.point, obstacle=obstacle), failure=failure)
         if run.failure is not None and run.failure.is_endless:
             attempt.error = error = None
             gc.collect()  # This runs the `finally` blocks of abandoned tasks, which may undo patches.
         return run
 
-    def _pair(self, item: pytest.Item, trial: Trial, tracer: PairTracer) -> Run:
+    def _attempt(self, item: pytest.Item, attempt: Attempt) -> Attempt:
+        injector = self._attempts.run(item, attempt).injector
+        if injector and injector.own_error:  # pytest has taken it for a failure of the test.
+            raise injector.own_error
+        return attempt
+
+    def _pair(self, item: pytest.Item, trial: Trial) -> Run:
         """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
+        keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
+        pair, passwords = PairTracer(trial.calls, keeps_stack=keeps_stack), trial.test.run.passwords
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
-            with gates_in_place(), tracer.tracing([]):
+            with pair.tracing():
                 yield
-            if tracer.stopped is not None and tracer.run.race is not None:
+            if pair.stopped and (race := pair.overlap and race_in(pair.overlap)):
                 self._has_debugged = True
-                _debug(item.config, tracer.run.quote(tracer.run.race.text), tracer.stopped)
+                _debug(item.config, quoted(trial.test.run, race_text(race)), pair.stopped)
 
-        began_s = real_time.monotonic()
-        attempt = self._attempts.run(item, Attempt(None, trial.limit_s, Choice(), watching))
-        if error := tracer.run.own_error or attempt.run.own_error:
-            raise error
-        tracer.run.duration_s = real_time.monotonic() - began_s
-        return tracer.run
+        duration_s = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching)).run.duration_s
+        if pair.own_error is not None:
+            raise pair.own_error
+        injection = Injection(
+            trial.point, None if pair.obstacle else trial.calls[0].requests[0], pair.obstacle
+        )
+        return Run(injection=injection, duration_s=duration_s, passwords=passwords, overlap=pair.overlap)
 
     @contextlib.contextmanager
     def _watching(
         self,
         item: pytest.Item,
         trial: Trial,
+        runs: list[Run],
         injector: Injector,
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
-        """A context for the call of a test, which ends while the fixtures and a lasting fault are there."""
+        """A context for the call of a test, which adds to `runs` while the fixtures and the fault last."""
         is_undone = bool(trial.point or trial.is_follow_up or keeps_data(item.config))
         groups = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
         earlier = [SHARED.call(Checkpoint, group.deployment) for group in groups * is_undone]
-        injector.run.is_traced = True
-        run, began_s = injector.run, real_time.monotonic()
+        injector.tracer = Tracer(partial(_end_outage, injector))
         with without_backoff(injector):
-            with Tracer(partial(_end_outage, injector)).tracing(run.breaks):
+            with injector.tracer.tracing():
                 yield
-            run.duration_s, error = real_time.monotonic() - began_s, error_of()
+            run, error = injector.record(), error_of()
             if isinstance(error, KeyboardInterrupt | pytest.exit.Exception):
                 return
             if error is not None and not isinstance(error, pytest.skip.Exception):
-                run.fail_with(error, self._allowed)
+                run = run.failed_with(error, self._allowed)
+            runs.append(run)
             # Servers that the test starts itself have stopped, and so have their clients.
             if not earlier or injector.deployment not in (None, *(each.deployment for each in earlier)):
                 return
@@ -121,8 +149,9 @@ class SearchRuns:
                 injector.cut_short(only_passing=True)
                 SHARED.run(injector.subside())
             if is_checked:
-                run.relapse = _relapse_of(item, earlier, trial.limit_s - self._choice.waiting_s(trial.point))
-                if subject and run.relapse is None:
+                relapse = _relapse_of(item, earlier, trial.limit_s - self._choice.waiting_s(trial.point))
+                runs.append(replace(run, second_call=injector.second_call(relapse)))
+                if subject and relapse is None:
                     self._recovered.add(subject)
             for data in earlier if keeps_data(item.config) else ():  # No reset will undo this run.
                 SHARED.call(data.restore)
@@ -131,7 +160,7 @@ class SearchRuns:
 
 def _end_outage(injector: Injector) -> None:
     """Bring the servers back, so that the test can see what a call has done without them."""
-    if injector.run.point is not None and injector.run.point.fault is Fault.OUTAGE:
+    if injector.point is not None and injector.point.fault is Fault.OUTAGE:
         injector.cut_short(only_passing=True)
         if injector.loop is not None and SHARED.runs(injector.loop):
             SHARED.call(lambda: None)  # Calls wait until the servers are back.
@@ -170,9 +199,9 @@ def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
     assert last is not None
     assert stopped.__traceback__ is not None
     last.tb_next = None
-    if capture := config.pluginmanager.get_plugin("capturemanager"):
-        capture.suspend(in_=True)
-    config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
+    capture = config.pluginmanager.get_plugin("capturemanager")
+    with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
+        config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
     post_mortem(stopped.__traceback__)
 
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import uuid
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 import redis
 
 from pyredis_cluster import Server, async_try_interleavings, try_interleavings
-from pyredis_cluster.finders.inject import journal
 
 
 @pytest.fixture
@@ -31,21 +32,14 @@ def test_each_order_comes_once(client, calls, interruptions, count):
     assert (len(orders), set(map(len, orders))) == (count, {2 * calls})
 
 
-def test_the_shortest_bad_order_is_shown_and_only_written_keys_are_copied(client, monkeypatch):
+def test_the_shortest_bad_order_is_shown_and_the_data_is_restored(client):
     def count():
         client.set("n", int(client.get("n")) + 1)
 
-    def dump(value, dump=journal.dump_payload, **options):
-        copied.add(bytes(value.data))
-        return dump(value, **options)
-
-    copied = set()
-    monkeypatch.setattr(journal, "dump_payload", dump)
     client.set("n", 5, ex=600)
-    client.set("untouched", 9)
     with pytest.raises(AssertionError, match=r"with 1 interruption:\nA: count +B: count\n(?s:.*); n = 6\n"):
         try_interleavings(count, count, check=lambda _: client.get("n") == b"7")
-    assert (client.get("n"), client.ttl("n") > 0, copied) == (b"5", True, {b"5"})
+    assert (client.get("n"), client.ttl("n") > 0) == (b"5", True)
 
 
 def test_an_allowed_error_is_a_result(client):
@@ -93,3 +87,27 @@ async def test_coroutines_and_servers_in_the_loop_of_the_test():
 def test_nothing_to_interleave_is_an_error(calls, text):
     with pytest.raises(ValueError, match=text):
         try_interleavings(*calls, check=all)
+
+
+def add_one(client):
+    client.set("n", int(client.get("n") or 0) + 1)
+
+
+def test_a_race_in_an_executor_with_a_pool_of_one_connection(redis_server):
+    def call():
+        threads.submit(add_one, client).result()
+
+    pool = redis.BlockingConnectionPool.from_url(redis_server.url, max_connections=1)
+    with ThreadPoolExecutor(2) as threads, redis.Redis.from_pool(pool) as client:  # noqa: SIM117
+        with pytest.raises(AssertionError, match="n = 1"):
+            try_interleavings(call, call, check=lambda _: client.get("n") == b"2")
+
+
+def test_a_spin_lock_with_a_new_token_for_each_attempt(client):
+    def call():
+        while not client.set("lock", uuid.uuid4().hex, nx=True):
+            pass
+        add_one(client)
+        client.delete("lock")
+
+    assert try_interleavings(call, call, check=lambda _: client.get("n") == b"2")

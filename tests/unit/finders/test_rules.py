@@ -2,19 +2,30 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, When
-from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lost_data import crash_at
 from pyredis_cluster.finders.judge.rules import RULES, judge
-from pyredis_cluster.finders.plan.sampling import Moment, Point, Sent, parse_point
-from pyredis_cluster.finders.project import Role
-from pyredis_cluster.finders.record.failures import Failure, Run, Verdict
+from pyredis_cluster.finders.points import Moment, Point, parse_point
+from pyredis_cluster.finders.project import Place, Role
+from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Break, Call, Place, RaceReport
+from pyredis_cluster.finders.record.runs import (
+    Break,
+    Call,
+    Effect,
+    Injection,
+    Listener,
+    Overlap,
+    Run,
+    SecondCall,
+    Sent,
+)
 
 HERE = Place("app.py:1", "app.py::work")
 CLOSED = Failure(Verdict.CLIENT_ERROR, "closed", is_of_connection=True)
@@ -22,40 +33,59 @@ WRONG = Failure(Verdict.WRONG_RESULT, "assert", classes=frozenset({"AssertionErr
 SLIP = Failure(Verdict.WRONG_RESULT, "AttributeError", slip=HERE)
 NOSCRIPT = Failure(Verdict.CLIENT_ERROR, "NoScriptError", classes=frozenset({"NoScriptError"}))
 HANG = Failure(Verdict.NO_END, "")
-AWAY = [Waiter("SUBSCRIBE a", {b"a"})]
+AWAY = [Listener((b"SUBSCRIBE", b"a"), is_absent=True)]
 
 
-def run_of(script, point=None, *, raises=None, returns="", missed=None, **fields):
+def run_of(script, point=None, *, raises=None, returns=None, missed=None, caller=UNKNOWN, **fields):
     """One call. `incr a 1t` leaves the key a with the value 1 and a TTL, and `del a -` removes it.
 
     After `!` the client raises a connection error, and with `+` it has sent the request again.
     """
-    run, call = Run(point, **fields), Call(has_ended=True, error=raises, result=returns)
-    data, connection, operation = {b"kept": KeyState("string", items=((b"value", None),))}, 0, None
+    data, requests, trips = {b"kept": KeyState("string", items=((b"value", None),))}, [], []
+    connection = 0
     for text in script.split("; "):
         command, key, *value = text.strip("+!").encode().split()
         connection += text.startswith("+")
-        operation = operation if text.startswith("+") else Call(Role.CLIENT, has_ended=True)
-        name = command.decode()
-        moment = Moment(name, 1 + sum(each.moment.command == name for each in run.requests))
-        sent = Sent(len(run.requests) + 1, moment, text, hash((name, key)), [key], list(Fault), bool(value))
-        sent.connection, sent.operation, sent.call, sent.ending = connection, operation, call, When.AFTER
-        sent.is_claim, sent.before = name == "setnx", {key: data.get(key)}
+        name, before = command.decode(), {key: data.get(key)}
         for each in value:
             data[key] = None if each == b"-" else KeyState("string", each.endswith(b"t"), 1, ((each, None),))
-        sent.after = {key: data.get(key)}
-        for record in (run, call, operation):
-            record.requests.append(sent)
-        if text.endswith("!"):
-            connection, operation.error = connection + 1, CLOSED
-            run.breaks.append(Break(call, CLOSED, HERE, missed))
-    run.hit = point and next(filter(point.is_at, run.requests))
-    return run
+        moment = Moment(name, 1 + sum(each.command == name for each in requests))
+        sent = Sent(
+            len(requests) + 1, moment, ((command, key),), hash((name, key)), [key], list(Fault), bool(value)
+        )
+        sent = replace(
+            sent, connection=connection, caller=caller, ending=When.AFTER, is_claim=name == "setnx"
+        )
+        effect, reply = Effect.CHANGE if value else Effect.READ, before[key] and before[key].items[0][0]
+        requests.append(
+            sent := replace(sent, before=before, after={key: data.get(key)}, effect=effect, reply=reply)
+        )
+        earlier = trips.pop().requests if text.startswith("+") else ()
+        trips.append(Call((*earlier, sent), error=CLOSED if text.endswith("!") else None, role=Role.CLIENT))
+        connection += text.endswith("!")
+    call = Call(tuple(requests), tuple(trips), returns, raises, place=HERE)
+    run = Run(
+        call.requests, (call,), tuple(Break(call, CLOSED, HERE, missed) for each in trips if each.error)
+    )
+    of_fault = {name: fields.pop(name) for name in Injection._fields if name in fields}
+    return replace(run, injection=Injection(point, point and run.request_at(point), **of_fault), **fields)
 
 
-def case(rule, normal, point, faulted, *, usual="", follow_up=None, **fields):
+def pair_of(script, turns):
+    """Two calls, whose numbers for each request are in `turns`."""
+    requests = run_of(script).requests
+    own = [tuple(sent for sent in requests if turns[sent.number - 1] == turn) for turn in "01"]
+    return Run(requests, tuple(map(Call, own)))
+
+
+def case(rule, normal, point, faulted, *, usual=None, follow_up=None, repetition="same", **fields):
     run = run_of(faulted, parse_point(point), **fields)
-    return rule, Evidence(run_of(normal, returns=usual), run, follow_up)
+    return rule, Evidence(
+        run_of(normal, returns=usual),
+        run,
+        follow_up,
+        run_of(normal, returns=usual if repetition == "same" else repetition),
+    )
 
 
 def crash(rule, script):
@@ -72,8 +102,14 @@ SCAN = "scan a", "reordered:scan:1", "scan a"
 SILENCE = "get a", "black_hole:get:1", "get a"
 FAILOVER = "get a", "kill:get:1", "get a"
 RELOAD = "evalsha a; script-load a; evalsha a"
+SERIAL = [[pair_of("get a; set a 1; get a; set a 2", turns)] for turns in ("0011", "1100")]
+LOST_UPDATE = Overlap(0, [pair_of("get a; get a; set a 1; set a 1", "0110")], SERIAL)
+RELAPSED = {"second_call": SecondCall(CLOSED), **RAISED}
 CASES = [
-    case("race_condition", "get a", "concurrent_call:get:1", "get a", race=RaceReport(HERE, "", "")),
+    case("swallowed_error", *PUSH, usual="id-a", returns="id-b", repetition="id-c", **FAILED),
+    case("error_reported", *PUSH, usual="id-a", returns=None, repetition="id-c", **FAILED),
+    case("swallowed_error", *PUSH, usual=("a", 450), returns=("a", 450), **FAILED),
+    case("race_condition", "get a", "concurrent_call:get:1", "get a", overlap=LOST_UPDATE),
     crash("lost_data", "del kept -; set b value"),
     crash(None, "del kept -; set b other"),
     crash(None, "set b value; del kept -"),
@@ -92,15 +128,15 @@ CASES = [
     case(None, "sadd a 1; srem a -; sadd a 1", "lost_reply:sadd:1", "sadd a 1; +sadd a; srem a -; sadd a 1"),
     case("client_retry", "incr a 1", "lost_reply:incr:1", "incr a 1; +incr a 2"),
     case("client_retry", "hsetnx a 1; hsetnx a", "lost_reply:hsetnx:1", "hsetnx a 1; +hsetnx a", **FAILED),
-    case("dead_listener", *LISTEN, waiters=AWAY, **FAILED),
-    case("slow_listener", *LISTEN, waiters=AWAY, follow_up=Run(None), **FAILED),
-    case("error_reported", *LISTEN, waiters=AWAY, **RAISED),
-    case("no_recovery", *GET, relapse=CLOSED, follow_up=Run(None, keeps_connections=True), **RAISED),
-    case("error_reported", *GET, relapse=CLOSED, follow_up=Run(None, relapse=CLOSED), **RAISED),
+    case("dead_listener", *LISTEN, listeners=AWAY, **FAILED),
+    case("slow_listener", *LISTEN, listeners=AWAY, follow_up=Run(), **FAILED),
+    case("error_reported", *LISTEN, listeners=AWAY, **RAISED),
+    case("no_recovery", *GET, follow_up=Run(second_call=SecondCall(keeps_connections=True)), **RELAPSED),
+    case("error_reported", *GET, follow_up=Run(second_call=SecondCall(CLOSED)), **RELAPSED),
     case("swallowed_error", *PUSH, **FAILED),
     case("swallowed_error", "publish a", "lost_request:publish:1", "publish a!", **FAILED),
-    case("swallowed_error", "lpop a -", "lost_reply:lpop:1", "lpop a -!", returns="False", **FAILED),
-    case("error_reported", *PUSH, usual="True", returns="False", **FAILED),
+    case("swallowed_error", "lpop a -", "lost_reply:lpop:1", "lpop a -!", returns=False, **FAILED),
+    case("error_reported", *PUSH, usual=True, returns=False, **FAILED),
     case("error_reported", *PUSH, raises=CLOSED, **FAILED),
     case("degraded", *GET, **FAILED),
     case("degraded", "set a 1t", "lost_request:set:1", "set a!", **FAILED),
@@ -109,9 +145,9 @@ CASES = [
     case("hang", *GET, failure=HANG),
     case("script_reload", RELOAD, "restart:evalsha:2", RELOAD, raises=NOSCRIPT, failure=NOSCRIPT),
     case("unexpected_error", "evalsha a", "kill:evalsha:1", "evalsha a", expired={b"a"}, failure=NOSCRIPT),
-    case("scan_duplicate", *SCAN, follow_up=Run(None), **FAILED),
-    case("reply_order", *SCAN, usual="[1, 2]", returns="[2, 1]", **FAILED),
-    case("wrong_result", *SCAN, usual="[1, 2]", returns="[]", **FAILED),
+    case("scan_duplicate", *SCAN, follow_up=Run(), **FAILED),
+    case("reply_order", *SCAN, usual=(1, 2), returns=(2, 1), **FAILED),
+    case("wrong_result", *SCAN, usual=(1, 2), returns=(), **FAILED),
     case("key_expired", *FAILOVER, expired={b"a"}, **FAILED),
     case("wrong_result", *FAILOVER, expired={b"unrelated"}, **FAILED),
     case("wrong_result", *FAILOVER, expired={b"a"}, raises=SLIP, failure=SLIP),
@@ -132,6 +168,5 @@ def test_each_rule_has_a_case():
 
 
 def test_a_timeout_that_is_set_is_not_advised():
-    _, evidence = case("no_timeout", *SILENCE, failure=HANG)
-    evidence.hit.caller = Caller(timeout_s=60)
+    _, evidence = case("no_timeout", *SILENCE, failure=HANG, caller=Caller(timeout_s=60))
     assert judge(evidence)[0][1].advice.startswith("socket_timeout is 60 s")

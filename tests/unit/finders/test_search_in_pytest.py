@@ -11,9 +11,9 @@ pytest_plugins = "pytester"
 pytestmark = pytest.mark.slow
 
 ERRORS = "--redis-fail-on=error"
-WORK = "def test_it(plain): assert app.work(plain)"
+WORK = "def test_it(plain): assert app.work(plain) or plain.llen('jobs')"
 LOST_TTL = 'def work(client): return client.incr("a") and client.expire("a", 60)'
-SWALLOWED = 'def work(client):\n    with contextlib.suppress(Exception): return client.rpush("jobs", 1)'
+SWALLOWED = 'def work(client):\n    with contextlib.suppress(Exception): client.rpush("jobs", 1)'
 READ = 'def work(client): return not client.get("a")'
 
 
@@ -134,7 +134,7 @@ def test_the_report_follows_an_error_in_the_teardown_of_the_session(search):
 
 @pytest.mark.skipif(pytest.version_tuple < (9,), reason="needs pytest 9")
 def test_subtests_count_once(search):
-    suite = "def test_it(plain, subtests):\n    with subtests.test(): assert app.work(plain)"
+    suite = "def test_it(plain, subtests):\n    with subtests.test(): app.work(plain); assert plain.keys()"
     report = search(suite, app=SWALLOWED)
     assert report["rules"] == ["swallowed_error"]
     report["result"].stdout.fnmatch_lines(["1 passed, 1 error, 1 subtests passed *"])
@@ -144,7 +144,8 @@ def test_a_report_has_no_password_and_no_escapes(search):
     suite = r"""
     @pytest.mark.redis_server(config={"requirepass": "s3cret/word"})
     def test_it(plain, redis_server):
-        assert app.work(plain), f"\x1b]0;title\x07 {redis_server.url} s3cret/word"
+        app.work(plain)
+        assert plain.keys(), f"\x1b]0;title\x07 {redis_server.url} s3cret/word"
     """
     (finding,) = search(suite, app=SWALLOWED)["findings"]
     assert finding["text"].startswith(r"AssertionError: \x1b]0;title\x07 redis://:***@127.0.0.1")

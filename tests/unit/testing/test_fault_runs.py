@@ -15,8 +15,13 @@ import redis
 from pyredis_cluster import Cluster, Server, try_faults, virtual_time
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS, Fault
 from pyredis_cluster.finders.inject.shard import Shard
-from pyredis_cluster.finders.plan.sampling import Moment, Sent, parse_point, points_of, sample
-from pyredis_cluster.finders.strict import Choice
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.sampling import points_of, sample
+from pyredis_cluster.finders.points import Moment, parse_point
+from pyredis_cluster.finders.record.runs import (
+    Sent,
+)
+from pyredis_cluster.finders.report.timeline import short_story
 from pyredis_cluster.testing.finding.fault_block import injecting
 
 pytest_plugins = "pytester"
@@ -34,9 +39,9 @@ def at(point):
 
 
 def points(work):
-    with injecting(None, None) as run:
+    with injecting(None, None) as injector:
         work()
-    return [str(point) for point, _ in points_of(run.requests, KINDS)]
+    return [str(point) for point, _ in points_of(injector.record().requests, KINDS)]
 
 
 def report_of(servers, test, *kinds, **options):
@@ -48,11 +53,11 @@ def report_of(servers, test, *kinds, **options):
 @pytest.mark.long
 @pytest.mark.parametrize("point", ["late_reply:subscribe:1", "restart:subscribe:1:waiting"])
 def test_a_subscription_to_a_sentinel_runs_in_spite_of_its_fault(redis_sentinel, point):
-    with injecting(parse_point(point), None, Choice(outage_s=0.1)) as run:
+    with injecting(parse_point(point), None, Choice(outage_s=0.1)) as injector:
         news = redis_sentinel.sentinels[0].client(**NO_RETRY).pubsub()
         news.subscribe("+switch-master")
         assert news.get_message(timeout=10)["type"] == "subscribe"
-    assert run.hit is not None
+    assert injector.record().hit is not None
 
 
 def test_the_points_of_a_cluster_leave_out_greetings_and_reads_lose_no_write(redis_cluster):
@@ -104,7 +109,7 @@ def test_only_faults_that_the_deployment_can_have(servers, faults):
 
 def test_a_sample_repeats_with_its_seed_and_has_the_rare_requests():
     keys = [b"item:%d" % n for n in range(200)] + [b"total"]
-    sent = [Sent(n, Moment("set", n), "", n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
+    sent = [Sent(n, Moment("set", n), (), n, [key], [Fault.KILL]) for n, key in enumerate(keys, 1)]
     first, again, other = (sample(list(points_of(sent, KINDS)), 5, seed) for seed in (1, 1, 2))
     assert (len(first), str(first[-1])) == (5, "kill:set:201")
     assert first == again != other
@@ -179,9 +184,9 @@ def test_a_replica_takes_over_and_a_death_takes_the_node_timeout(redis_cluster, 
 def test_resharding(redis_cluster, point, error):
     client, first = redis_cluster.client(), redis_cluster.node_for("a")
     client.mset({"a": 1, "{a}2": 2})
-    with at(point) as run:
+    with at(point) as injector:
         assert (client.get("a"), client.mget("a", "{a}2")) == (b"1", [b"1", b"2"])
-    assert any(f"GET: {error}" in line for line in run.story)
+    assert any(f"GET: {error}" in line for line in short_story(injector.record().injection.events))
     assert redis_cluster.node_for("a") is not first
 
 
@@ -196,9 +201,9 @@ def test_the_slot_stays_open_for_a_client_that_forgets_asking(redis_cluster):
 
 
 def test_a_sample_of_new_kinds_has_the_rare_ones():
-    sent = [Sent(n, Moment(f"c{n}", 1), "", n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
+    sent = [Sent(n, Moment(f"c{n}", 1), (), n, [], [Fault.RESTART, Fault.KILL]) for n in range(1, 200)]
     for n in (1, 2):
-        sent.append(Sent(199 + n, Moment("get", n), "", n, [], [Fault.EXPIRY]))
+        sent.append(Sent(199 + n, Moment("get", n), (), n, [], [Fault.EXPIRY]))
     for seed in range(5):
         assert list(map(str, sample(list(points_of(sent, ALL_KINDS)), 6, seed)))[4:] == [
             "expiry:get:1",
@@ -210,12 +215,12 @@ def test_a_sample_of_new_kinds_has_the_rare_ones():
 def test_a_replica_is_behind_unless_the_client_waits_for_it(redis_cluster, waits, value):
     primary, replica = redis_cluster.node_for("a").client(), redis_cluster.replicas_for("a")[0].client()
     replica.readonly()
-    with at("stale_read:get:1:set:2") as run:
+    with at("stale_read:get:1:set:2") as injector:
         primary.set("a", 1)
         primary.set("a", 2)
         assert not waits or primary.wait(1, 0) == 1
         assert replica.get("a") == value
-    assert (run.hit is None) == waits
+    assert (injector.record().hit is None) == waits
     assert primary.wait(1, 0) == 1
 
 

@@ -1,5 +1,7 @@
 """The kinds of faults beyond the default ones: their points, their course, and how they end with the test."""
 
+from __future__ import annotations
+
 import asyncio
 import contextlib
 import gc
@@ -15,9 +17,16 @@ import redis
 from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
 from pyredis_cluster.finders import strict
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
-from pyredis_cluster.finders.plan.sampling import parse_point, points_of
-from pyredis_cluster.finders.record.failures import Failure, Run, Verdict
-from pyredis_cluster.finders.strict import Campaign, Choice
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.sampling import points_of
+from pyredis_cluster.finders.points import parse_point
+from pyredis_cluster.finders.record.failures import Failure, Verdict
+from pyredis_cluster.finders.record.runs import (
+    Injection,
+    Run,
+)
+from pyredis_cluster.finders.report.texts import listener_text
+from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.fault_block import injecting
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient
@@ -38,9 +47,9 @@ def at(point, outage_s=60):
 
 
 def recorded(work, *, with_lines=False):
-    with injecting(None, None, Choice(["all"] if with_lines else [])) as run:
+    with injecting(None, None, Choice(["all"] if with_lines else [])) as injector:
         work()
-    return run
+    return injector.record()
 
 
 def points(work, *kinds, **options):
@@ -186,14 +195,14 @@ def test_a_fault_that_lasts_ends_with_the_test(servers, kind):
     with servers as running:
         port = (running.node_for("a") if isinstance(servers, Cluster) else running.primary).port
         began_s = time.monotonic()
-        with at(f"{kind}:get:1") as run, RawClient(port) as client:
+        with at(f"{kind}:get:1") as injector, RawClient(port) as client:
             client.call("SET", "a", 1)
             client.send("GET", "a")
-            wait_until(lambda: run.hit is not None)
+            wait_until(lambda: injector.deployment is not None)
             closes = kind in ("outage", "dead")
             with pytest.raises(ConnectionClosedError if closes else TimeoutError):
                 client.read(None if closes else 0.1)
-        assert run.hit is not None
+        assert injector.record().hit is not None
         assert time.monotonic() - began_s < 30
         assert all(node.is_up and not node.faults.active for node in running.nodes)
         assert running.client().get("a") == b"1"
@@ -326,18 +335,20 @@ def test_the_report_says_whether_a_waiting_client_came_back(redis_server, waits_
     with pytest.raises(AssertionError) as failure:
         try_faults(lambda: (redis_server.reset(), test()), "restart")
     assert "the server restarts while the client waits in request 1, `BLPOP jobs 0.05`" in str(failure.value)
-    with at("restart:blpop:1:waiting") as run, pytest.raises((AssertionError, redis.ConnectionError)):
+    with at("restart:blpop:1:waiting") as injector, pytest.raises((AssertionError, redis.ConnectionError)):
         test()
-    assert list(map(str, run.waiters)) == [f"the client that waited in `BLPOP jobs 0.05` {text}"]
+    assert list(map(listener_text, injector.record().injection.listeners)) == [
+        f"the client that waited in `BLPOP jobs 0.05` {text}"
+    ]
 
 
 def test_a_new_kind_is_given_up_after_three_runs_without_end(redis_server):
     first = recorded(lambda: [redis_server.client().get("a") for _ in range(5)])
-    runs = Campaign(Choice(["lost_reply", "restart"]), first, 0)
+    runs = Campaign(Choice(["lost_reply", "restart"]), first)
 
     async def hang(trial):
         failure = trial.point and Failure(Verdict.NO_END, "")
-        return Run(trial.point, first.requests, first.requests[0], failure=failure)
+        return Run(first.requests, injection=Injection(trial.point, first.requests[0]), failure=failure)
 
     asyncio.run(runs.work(hang))
     assert runs.summary() == (

@@ -6,21 +6,19 @@ import re
 from collections import Counter
 from typing import Final
 
-from pyredis_cluster.deployment.events.request_texts import shape_of, word_text
-from pyredis_cluster.finders.faults import SILENT, Fault
-from pyredis_cluster.finders.judge.advice import BROKEN, IDEMPOTENT, POPPED, has_lost_element
-from pyredis_cluster.finders.judge.evidence import (
-    UNANSWERED,
-    Evidence,
-    absent_in,
-    lasting_writes,
-    place_of,
-)
+from pyredis_cluster.deployment.events.request_texts import shape_of
+from pyredis_cluster.finders.callers import common_place
+from pyredis_cluster.finders.faults import BROKEN, IDEMPOTENT, Fault, Trait
+from pyredis_cluster.finders.judge.advice import POPPED, fix_for, has_lost_element
+from pyredis_cluster.finders.judge.evidence import Evidence, absent_in, lasting_writes
 from pyredis_cluster.finders.judge.lost_data import losses
+from pyredis_cluster.finders.judge.races import race_in
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.plan.sampling import Sent
-from pyredis_cluster.finders.record.failures import Verdict, without_varying
-from pyredis_cluster.finders.record.runs import Call, Place, common_place
+from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.record.failures import (
+    Verdict,
+)
+from pyredis_cluster.finders.record.runs import Call, Sent
 
 _NEAR: Final = 3
 """If calls are unknown, so many requests before and after the fault count as one call."""
@@ -30,8 +28,9 @@ _is_lock_name = re.compile(rb"(?<![a-z])(?:lock|mutex|lease)", re.I).search
 @rule(Level.ERROR, "race condition", "Use one atomic command, WATCH with MULTI, or a script.", "wrong_result")
 def race_condition(evidence: Evidence) -> Match | bool:
     """Two overlapping calls produce a result that is impossible when they run one after the other."""
-    race = evidence.run.race
-    return race is not None and Match(race.text, race.place or evidence.call.place, advice=race.advice)
+    if (race := evidence.run.overlap and race_in(evidence.run.overlap)) is None:
+        return False
+    return Match("{}", (race,), common_place(race.first.caller, race.second.caller), advice=fix_for(race))
 
 
 @rule(Level.ERROR, "a crash loses data", "Do both writes in one MULTI or script.", "wrong_result")
@@ -40,13 +39,14 @@ def lost_data(evidence: Evidence) -> Match | bool:
     if evidence.fault is not Fault.APP_CRASH:
         return False
     for remover, storer, key, element in losses(
-        evidence.call, evidence.normal_call, knows_call=evidence.normal.is_traced
+        evidence.call, evidence.normal_call, knows_call=evidence.normal_call.place is not None
     ):
-        lost = f"{word_text(element)} of {word_text(key)}" if element else word_text(key)
-        seen = f"{lost} is lost: `{remover.text}` has run, but `{storer.text}` has not"
-        is_move = remover.moment.command.endswith(("lpop", "rpop")) and storer.moment.command.endswith("push")
+        seen = ("{0} of {1}" if element else "{1}") + " is lost: {2} has run, but {3} has not"
+        is_move = remover.command.endswith(("lpop", "rpop")) and storer.command.endswith("push")
         move = "Move the element with LMOVE." * is_move
-        return Match(seen, common_place(remover.caller, storer.caller), advice=move)
+        return Match(
+            seen, (element, key, remover, storer), common_place(remover.caller, storer.caller), advice=move
+        )
     return False
 
 
@@ -59,7 +59,7 @@ def lost_data(evidence: Evidence) -> Match | bool:
 def wrong_except(evidence: Evidence) -> Match | bool:
     """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
     places = [each.missed_handler for each in evidence.run.breaks if each.missed_handler]
-    return bool(places) and Match("`except ConnectionError` did not catch the error", places[0])
+    return bool(places) and Match("`except ConnectionError` did not catch the error", place=places[0])
 
 
 @rule(Level.ERROR, "the error handling crashes", "Fix the code that runs after the error, and test it.")
@@ -67,7 +67,7 @@ def broken_handler(evidence: Evidence) -> Match | bool:
     """After a connection error, the application crashes with an error such as AttributeError or TypeError."""
     for broken in evidence.run.breaks:
         if (error := broken.call.crash) is not None and not evidence.run.is_allowed:
-            return Match(f"the call raised {error.headline}", error.slip)
+            return Match("the call raised {}", (error,), error.slip)
     return False
 
 
@@ -76,6 +76,7 @@ def broken_handler(evidence: Evidence) -> Match | bool:
     "a key loses its TTL",
     "Set the value and its TTL together: in one command, MULTI or a script.",
     "lost_ttl",
+    shows_in_test=False,
 )
 def lost_ttl(evidence: Evidence) -> Match | bool:
     """A call leaves a key without the TTL that it has after the same call in a normal run."""
@@ -85,7 +86,7 @@ def lost_ttl(evidence: Evidence) -> Match | bool:
     for sent in _near(evidence, evidence.call, evidence.hit):
         for key in filter(lasting.__contains__, sent.after if sent.has_written else ()):
             if setter := setters.get(evidence.twin_keys[key]):
-                place = common_place(sent.caller, setter.caller) or place_of(sent)
+                place = common_place(sent.caller, setter.caller)
                 return _at_key(place, key, "is left without a TTL")
     return False
 
@@ -109,13 +110,13 @@ def _newly_lasting(evidence: Evidence) -> set[bytes]:
     old, new = ({key for key, x in each.items() if x and not x.has_ttl} for each in (call.before, call.after))
     # A key that has expired before the call first uses it is only another input.
     used = {key for sent in call.requests if sent.number < evidence.hit.number for key in sent.before}
-    expired = new if evidence.fault is Fault.EXPIRY else evidence.run.expired
+    expired = new if evidence.fault is Fault.EXPIRY else evidence.run.injection.expired
     return new - old - (expired - used)
 
 
 def _near(evidence: Evidence, call: Call, fault: Sent | None) -> list[Sent]:
     if evidence.knows_calls:
-        return call.requests
+        return list(call.requests)
     return [each for each in call.requests if fault and abs(each.number - fault.number) <= _NEAR]
 
 
@@ -124,6 +125,7 @@ def _near(evidence: Evidence, call: Call, fault: Sent | None) -> list[Sent]:
     "a lock stays taken",
     "After a failed SET NX, check whether the key has your own token. A TTL limits the damage.",
     "lock_left",
+    shows_in_test=False,
 )
 def stuck_lock(evidence: Evidence) -> Match | bool:
     """A call keeps a lock that it normally releases, or takes a lock and believes that it has failed to."""
@@ -147,18 +149,18 @@ def stuck_lock(evidence: Evidence) -> Match | bool:
         if (is_released and not is_excused) or (is_lock and is_unaware):
             end = "until it expires" if state.has_ttl else "forever"
             advice = "" if state.has_ttl else "Give the lock a TTL in the same command: SET NX EX."
-            return _at_key(place_of(claim), key, f"stays taken {end}")._replace(advice=advice)
+            return _at_key(claim.caller.place, key, f"stays taken {end}")._replace(advice=advice)
     return False
 
 
 def _at_key(place: Place | None, key: bytes, text: str) -> Match:
-    return Match(f"{word_text(key)} {text}", place, place.function if place else shape_of(key))
+    return Match("{} " + text, (key,), place, place.function if place else shape_of(key))
 
 
 @rule(Level.ERROR, "a write is applied twice", IDEMPOTENT, "applied_twice")
 def applied_twice(evidence: Evidence) -> Match | bool:
     """The application repeats a write whose reply was lost, and both attempts change the data."""
-    if evidence.fault not in UNANSWERED or not evidence.changes_again(evidence.own_repeats):
+    if not evidence.fault.has(Trait.UNANSWERED) or not evidence.changes_again(evidence.own_repeats):
         return False
     handlers = [each.handler.function for each in evidence.run.breaks if each.handler]
     seen = "the application sent the request again, and it changed the data again"
@@ -176,13 +178,13 @@ def dead_listener(evidence: Evidence) -> Match | bool:
     absent, breaks, patient = evidence.absent, evidence.run.breaks, evidence.follow_up
     if not absent or evidence.failure is None or evidence.is_told or evidence.ends_with(Verdict.CLIENT_ERROR):
         return False
-    if evidence.fault in SILENT and not breaks:
+    if evidence.fault.has(Trait.SILENT) and not breaks:
         return False
     if patient is not None and not (patient.failure and absent_in(patient)):
         return False
     place = breaks[0].handler or breaks[0].call.place if breaks else None
-    seen = "\n".join(f"the client that waited in `{each.request}` has stopped listening" for each in absent)
-    return Match(seen, place, "" if place else absent[0].request.split()[0])
+    seen = "\n".join(["the client that waited in {} has stopped listening"] * len(absent))
+    return Match(seen, tuple(absent), place, "" if place else absent[0].request[0].decode().upper())
 
 
 @rule(
@@ -190,21 +192,23 @@ def dead_listener(evidence: Evidence) -> Match | bool:
     "the application does not recover",
     "After an error, drop the connection and any cached address of the server.",
     "no_recovery",
+    shows_in_test=False,
 )
 def no_recovery(evidence: Evidence) -> Match | bool:
     """The fault is over, but the test still fails or hangs when it is called again with the same clients."""
-    relapse, control = evidence.run.relapse, evidence.follow_up
+    relapse = evidence.run.second_call.failure
+    control = evidence.follow_up.second_call if evidence.follow_up else None
     if relapse is None or evidence.failure is None:
         return False
-    if control is not None and (control.relapse is not None or not control.keeps_connections):
+    if control is not None and (control.failure is not None or not control.keeps_connections):
         return False
     # A wrong result may only mean that the first call has used up part of a fixture.
     is_telling = (
-        evidence.run.has_lost_waiter
+        evidence.run.second_call.has_lost_listener
         or relapse.is_of_connection
         or relapse.verdict is not Verdict.WRONG_RESULT
     )
-    return bool(is_telling) and Match(cause=without_varying(relapse.headline))
+    return bool(is_telling) and Match(cause=relapse.kind, failure=relapse)
 
 
 @rule(Level.ERROR, "an error is swallowed and work is lost", BROKEN, "wrong_result")
@@ -219,16 +223,16 @@ def swallowed_error(evidence: Evidence) -> Match | bool:
             continue
         place = broken.handler or call.place
         if call is evidence.call and has_lost_element(evidence):
-            return Match(f"the element of `{evidence.hit.text}` is lost", place, advice=POPPED)
-        done = Counter(sent.moment.command for sent in call.requests if sent.has_written)
-        done.update(sent.moment.command for sent in lasting_writes(call) if _is_published(evidence, sent))
+            return Match("the element of {} is lost", (evidence.hit,), place, advice=POPPED)
+        done = Counter(sent.command for sent in call.requests if sent.has_written)
+        done.update(sent.command for sent in lasting_writes(call) if _is_published(evidence, sent))
         lasting = {sent.number for sent in lasting_writes(usual)}
         for sent in (each for each in usual.requests if each.has_written or each.number in lasting):
-            done[sent.moment.command] -= 1
-            if done[sent.moment.command] < 0 and sent.number in lasting:
-                return Match(f"no error reached the caller, but `{sent.text}` did not run", place)
+            done[sent.command] -= 1
+            if done[sent.command] < 0 and sent.number in lasting:
+                return Match("no error reached the caller, but {} did not run", (sent,), place)
     return False
 
 
 def _is_published(evidence: Evidence, sent: Sent) -> bool:
-    return not sent.has_written and (sent is not evidence.hit or evidence.fault in UNANSWERED)
+    return not sent.has_written and (sent is not evidence.hit or evidence.fault.has(Trait.UNANSWERED))

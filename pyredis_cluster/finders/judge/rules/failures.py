@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-import re
-
+from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.advice import advice_for
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.record.failures import Verdict, without_varying
+from pyredis_cluster.finders.record.failures import (
+    Verdict,
+    without_varying,
+)
 
 
 @rule(Level.ERROR, "wrong result", "Handle the fault as the report suggests for its kind.")
 def wrong_result(evidence: Evidence) -> Match | bool:
     """An assertion fails, or the application raises an error of its own."""
-    return evidence.ends_with(Verdict.WRONG_RESULT) and Match(advice=advice_for(evidence))
+    # The follow-up of a scan shows the effect of the order alone.
+    plain = evidence.follow_up.failure if evidence.follow_up and evidence.fault is Fault.REORDERED else None
+    return evidence.ends_with(Verdict.WRONG_RESULT) and Match(advice=advice_for(evidence), failure=plain)
 
 
 @rule(Level.ERROR, "unexpected error", "Handle the error as the report suggests for its class.")
@@ -21,8 +25,7 @@ def unexpected_error(evidence: Evidence) -> Match | bool:
     """The client raises an error that is not a connection error, such as NOSCRIPT or LockNotOwnedError."""
     if evidence.failure is None or not evidence.ends_with(Verdict.CLIENT_ERROR):
         return False
-    cause = re.sub(r"\d+", "", without_varying(evidence.failure.headline))
-    return Match(place=evidence.failure.place, cause=cause, advice=advice_for(evidence))
+    return Match(place=evidence.failure.place, cause=evidence.failure.kind, advice=advice_for(evidence))
 
 
 @rule(Level.ERROR, "the test hangs", "Put a limit on each wait, and handle the fault as the report suggests.")

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+from collections import Counter
 
-from pyredis_cluster.finders.faults import SILENT, Fault
+from pyredis_cluster.finders.faults import Fault, Trait
+from pyredis_cluster.finders.judge.comparison import leaves_of
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.record.failures import Verdict
+from pyredis_cluster.finders.record.failures import (
+    Verdict,
+)
 from pyredis_cluster.finders.record.last_error import reads_like_break
 
-_BREAKS: Final = ("lost_request", "lost_reply", "restart", "outage", "black_hole", "late_reply")
-"""The kinds that make any client without retries raise a connection error."""
 _is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
 
 
@@ -24,7 +25,7 @@ _is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
 def no_timeout(evidence: Evidence) -> Match | bool:
     """The network drops all packets of a connection, and the client keeps waiting on it."""
     is_waiting = evidence.ends_with(Verdict.NO_END) or (evidence.failure and evidence.absent)
-    if evidence.fault not in SILENT or not is_waiting or evidence.run.breaks:
+    if not evidence.fault.has(Trait.SILENT) or not is_waiting or evidence.run.breaks:
         return False
     timeout_s = evidence.hit.caller.timeout_s
     if not timeout_s:
@@ -44,10 +45,11 @@ def script_reload(evidence: Evidence) -> bool:
     if failure is None:
         return False
     # Each attempt is the requests of one call, with the error that has ended it.
-    calls = {call for sent in requests[hit.number - 1 :] for call in (sent.operation, sent.call) if call}
+    run, later = evidence.run, requests[hit.number - 1 :]
+    calls = {call for sent in later for call in (run.operation_of(sent), run.call_of(sent)) if call}
     attempts = [(call.requests, call.error) for call in calls] or [(requests[: hit.number + 1][-4:], failure)]
     return any(
-        error and "NoScriptError" in error.classes and _is_reload(" ".join(x.moment.command for x in sent))
+        error and "NoScriptError" in error.classes and _is_reload(" ".join(x.command for x in sent))
         for sent, error in attempts
     )
 
@@ -63,13 +65,13 @@ def client_retry(evidence: Evidence) -> Match | bool:
     if evidence.fault is not Fault.LOST_WRITE and evidence.changes_again(repeats):
         return Match("the request came again, and changed the data again")
     # A pipeline is sent again as a whole, whichever of its requests meets the fault.
-    requests = hit.operation.requests if hit.operation else [hit, *repeats]
+    requests = evidence.operation.requests if evidence.operation else [hit, *repeats]
     again = {
         each.digest for each in requests if each.connection != hit.connection and each.number > hit.number
     }
     first = [each for each in requests if each.connection == hit.connection and each.digest in again]
-    has_effect = any(each.has_written or each.moment.command.endswith("publish") for each in first)
-    return evidence.failure is not None and has_effect and not evidence.run.waiters
+    has_effect = any(each.has_written or each.command.endswith("publish") for each in first)
+    return evidence.failure is not None and has_effect and not evidence.run.injection.listeners
 
 
 @rule(
@@ -90,12 +92,12 @@ def reply_order(evidence: Evidence) -> bool:
     """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
     if evidence.fault is not Fault.REORDERED or evidence.failure is None:
         return False
-    hit = (evidence.follow_up or evidence.run).hit
+    run = evidence.follow_up or evidence.run
     # A sorted set has an order, on which callers may rely.
-    if hit is None or hit.call is None or not hit.call.result or hit.moment.command == "zscan":
+    if run.hit is None or (call := run.call_of(run.hit)) is None or run.hit.command == "zscan":
         return False
-    now, usual = hit.call.result, evidence.normal_call.result
-    return now != usual and sorted(re.findall(r"\w+", now)) == sorted(re.findall(r"\w+", usual))
+    now, usual = call.result, evidence.normal_call.result
+    return now != usual and Counter(leaves_of(now)) == Counter(leaves_of(usual))
 
 
 @rule(
@@ -105,5 +107,5 @@ def reply_order(evidence: Evidence) -> bool:
 )
 def uncaught_disconnect(evidence: Evidence) -> bool:
     """Only under `run`: the output ends with an error about the connection that the fault has broken."""
-    is_expected = evidence.fault.kind in _BREAKS and not evidence.run.has_restarted_unseen
+    is_expected = evidence.fault.need is None and not evidence.has_restarted_unseen
     return is_expected and evidence.failure is not None and reads_like_break(evidence.failure.last_error)

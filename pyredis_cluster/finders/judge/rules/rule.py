@@ -9,7 +9,10 @@ from enum import Enum
 from typing import NamedTuple
 
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.record.runs import Place
+from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.record.failures import (
+    Failure,
+)
 
 
 class Level(Enum):
@@ -29,10 +32,14 @@ class Match(NamedTuple):
     Errors of one rule with the same `cause` are one finding; by default, those in the same function.
     """
 
-    seen: str = ""
+    template: str = ""
+    facts: tuple[object, ...] = ()
+    """The keys, requests and other records that the report puts into `template`."""
     place: Place | None = None
     cause: str = ""
     advice: str = ""
+    failure: Failure | None = None
+    """The failure to show, if that is not the run's own."""
 
 
 Check = Callable[[Evidence], Match | bool]
@@ -49,6 +56,8 @@ class Rule:
     outcome: str
     description: str
     check: Check
+    shows_in_test: bool
+    """Whether the failure of the test is the bug, so that a replay needs no search."""
 
     def match(self, evidence: Evidence) -> Match | None:
         """Apply the rule."""
@@ -56,8 +65,10 @@ class Rule:
         return Match() if result is True else result or None
 
 
-def rule(level: Level, title: str, advice: str = "", outcome: str = "") -> Callable[[Check], Rule]:
+def rule(
+    level: Level, title: str, advice: str = "", outcome: str = "", *, shows_in_test: bool = True
+) -> Callable[[Check], Rule]:
     """A decorator that makes a rule of a function. The manual shows its name and its docstring."""
     return lambda check: Rule(
-        check.__name__, level, title, advice, outcome, inspect.getdoc(check) or "", check
+        check.__name__, level, title, advice, outcome, inspect.getdoc(check) or "", check, shows_in_test
     )

@@ -1,0 +1,49 @@
+"""The questions that the search asks about a framework."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from pyredis_cluster.finders.values import Response, Value, value_of
+
+Outcome = tuple[Value, BaseException | None]
+"""The result of a call, and any exception of the application that the framework has caught."""
+ThreadSetUp = Callable[[], contextlib.AbstractContextManager[object]]
+
+
+class Framework:
+    """A subclass overrides what applies to its framework."""
+
+    packages: tuple[str, ...]
+    result_class = ""
+    client_class = ""
+    transparent: tuple[str, ...] = ()
+    """The functions that only pass a call on, and cannot be repeated."""
+
+    def defines(self, instance: object, name: str) -> bool:
+        """Whether an object is an instance of the framework's class with this name."""
+        kinds = [kind for kind in type(instance).__mro__ if kind.__name__ == name]
+        return any(kind.__module__.partition(".")[0] in self.packages for kind in kinds)
+
+    def outcome_of(self, result: Any) -> Outcome:
+        """Read an instance of `result_class`."""
+        raise NotImplementedError
+
+    def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
+        """Copy an instance of `client_class`. With `blocks_loop`, the application blocks its event loop."""
+        raise NotImplementedError
+
+    @contextlib.contextmanager
+    def overlapping(self) -> Iterator[ThreadSetUp]:
+        """A context in which calls may overlap. It yields a context for each further thread.
+
+        At its end, it raises NotReachedError if the calls could not overlap as they would in production.
+        """
+        yield contextlib.nullcontext
+
+
+def http_outcome(status: int, body: object) -> Outcome:
+    """The outcome for an HTTP response. The body of a redirection is boilerplate."""
+    return Response(status, b"" if status // 100 == 3 else value_of(body), status >= 400, status == 500), None

@@ -1,0 +1,34 @@
+"""Celery's eager tasks."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Iterator
+from typing import Any
+from unittest.mock import patch
+
+from pyredis_cluster.finders.frameworks.base import Framework, Outcome, ThreadSetUp
+from pyredis_cluster.finders.values import value_of
+
+
+class Celery(Framework):
+    """An eager task's result holds either its return value or its exception."""
+
+    packages = ("celery",)
+    result_class = "EagerResult"
+
+    def outcome_of(self, result: Any) -> Outcome:
+        value = result.result
+        return (None, value) if isinstance(value, BaseException) else (value_of(value), None)
+
+    @contextlib.contextmanager
+    def overlapping(self) -> Iterator[ThreadSetUp]:
+        """Restore the global flag that each eager task sets while it runs."""
+        state = sys.modules.get("celery._state")
+        with (
+            patch.object(state, "_task_join_will_block", False, create=True)
+            if state
+            else contextlib.nullcontext()
+        ):
+            yield contextlib.nullcontext

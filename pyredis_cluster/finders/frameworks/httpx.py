@@ -1,0 +1,27 @@
+"""httpx's clients, which include the `TestClient` of Starlette and FastAPI, and those of requests."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any
+
+from pyredis_cluster.finders.frameworks.base import Framework, Outcome, http_outcome
+
+
+class Httpx(Framework):
+    """Inside `with`, a `TestClient` runs all its requests in one event loop."""
+
+    packages = ("httpx", "httpx2", "requests")
+    result_class = "Response"
+    client_class = "BaseClient"
+
+    def outcome_of(self, result: Any) -> Outcome:
+        return http_outcome(result.status_code or 0, vars(result).get("_content"))
+
+    def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
+        twin = copy.copy(client)
+        twin.cookies = client.cookies  # The setter makes a copy.
+        if blocks_loop and getattr(client, "portal", None):  # Give each request its own loop, like a worker.
+            twin.portal, twin._transport = None, copy.copy(client._transport)
+            twin._transport.portal_factory = twin._portal_factory
+        return twin

@@ -1,0 +1,49 @@
+"""The user's choice of faults."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, Trait, checked_kinds, kinds_with
+from pyredis_cluster.finders.points import Point
+
+BUDGET: Final = 100
+
+
+@dataclass(slots=True)
+class Choice:
+    """The user's options: try at most `budget` points with faults of these `kinds`, sampled with `seed`.
+
+    A run with a fault is aborted after `timeout_s`. The default is 30 s plus five times the duration of the
+    run without a fault. An outage lasts `outage_s`, which is added to that limit. Raises ValueError for a bad
+    option.
+    """
+
+    kinds: Sequence[str] = KINDS
+    budget: int = BUDGET
+    seed: int = 0
+    timeout_s: float | None = None
+    outage_s: float = OUTAGE_S
+
+    def __post_init__(self) -> None:
+        self.kinds = checked_kinds(self.kinds)
+        if not isinstance(self.budget, int) or self.budget < 0:
+            raise ValueError(f"budget {self.budget!r}: must be a number of runs")
+        if self.timeout_s is not None and not (
+            isinstance(self.timeout_s, int | float) and self.timeout_s > 0
+        ):
+            raise ValueError(f"timeout_s {self.timeout_s!r}: must be a number above 0")
+        if not (isinstance(self.outage_s, int | float) and 0 < self.outage_s < math.inf):
+            raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
+
+    def waiting_s(self, point: Point | None) -> float:
+        """The seconds by which the fault of a point lengthens the limit."""
+        return self.outage_s * (point is not None and point.fault.has(Trait.TIMED))
+
+    @property
+    def has_slow_kinds(self) -> bool:
+        """Whether some of the kinds are tried only once for each line of the test."""
+        return any(kind in self.kinds for kind in kinds_with(Trait.SLOW))

@@ -1,0 +1,67 @@
+"""Looks for a race between two calls, by running them in each order that can matter."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from pyredis_cluster.finders.inject.stage import Play, Stage
+from pyredis_cluster.finders.judge.races import race_in
+from pyredis_cluster.finders.plan.pauses import pauses_of
+from pyredis_cluster.finders.points import NotReachedError, Obstacle
+from pyredis_cluster.finders.record.runs import Call, Overlap, Run
+
+NOT_SERIAL: Final = Obstacle(
+    "their two calls fail or hang even one after the other",
+    "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
+)
+
+
+async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call]) -> Overlap | None:
+    """Pause each of the `pausable` calls wherever the other can matter. Raises NotReachedError.
+
+    `usual` has the records of those calls that the test has made on the stage's data.
+    """
+    serial: list[list[Run]] = [[], []]
+
+    async def run_serially() -> None:
+        for first in (0, 1):
+            async with stage.played([first], is_serial=True) as play:
+                _check_serial(play, first, usual.get(first))
+                serial[first].append(play.run)
+
+    async def confirmed(paused: int, pause: int) -> Overlap | None:
+        # Serial runs before and after each overlapping one show what is random, or depends on the time.
+        runs: list[Run] = []
+        for _ in range(2):
+            async with stage.played([paused] * pause + [1 - paused]) as play:
+                runs.append(play.run)
+            if play.is_stuck or (len(serial[0]) > 1 and not race_in(Overlap(paused, runs, serial))):
+                return None
+            await run_serially()
+            if not race_in(Overlap(paused, runs, serial)):
+                return None
+        return Overlap(paused, tuple(runs), tuple(map(tuple, serial)))
+
+    await run_serially()
+    for paused in pausable:
+        for pause in pauses_of(paused, serial[paused][0], serial[1 - paused][0]):
+            if overlap := await confirmed(paused, pause):
+                return overlap
+    return None
+
+
+def _check_serial(play: Play, first: int, usual: Call | None) -> None:
+    """Raise NotReachedError if running the calls apart from their test has changed how they behave."""
+    call, errors = play.run.calls[first], [each.error for each in play.run.calls if each.error]
+    has_failed = usual is not None and (
+        not call.requests
+        or (call.error and not usual.error)
+        or (call.returns_error and not usual.returns_error)
+    )
+    if play.is_stuck or has_failed or not all(each.is_deliberate or each.slip for each in errors):
+        raise NotReachedError(NOT_SERIAL.reason, NOT_SERIAL.advice)
+    if play.schedule.has_stragglers:
+        raise NotReachedError(
+            "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
+        )
