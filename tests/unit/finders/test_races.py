@@ -104,8 +104,10 @@ def test_the_finding_names_the_function_with_both_requests_and_replays(search):
 
 @pytest.mark.long
 def test_the_debugger_opens_in_the_paused_call(pytester):
-    pytester.makepyfile("import app\ndef test_it(redis_server): app.view(redis_server.client())", app=COUNT)
-    command = (*pytester._getpytestargs(), "-s", "--pdb", "--redis-fault-at=concurrent_call:get:1")
+    pytester.makepyfile(
+        "import app\ndef test_it(redis_server, capsys): app.view(redis_server.client())", app=COUNT
+    )
+    command = (*pytester._getpytestargs(), "--pdb", "--redis-fault-at=concurrent_call:get:1")
     result = pytester.run(*command, stdin=b"p 'seen', n, r.get('n')\nc\n", timeout=120)
     result.stdout.fnmatch_lines(["B has run*", "*write()", "*('seen', 1, b'1')", "error race_condition*"])
 
@@ -186,6 +188,53 @@ def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
     """
     report = search(suite, KINDS, app=app)
     assert (report["findings"], report["points"], sum(report["not_reached"].values())) == ([], 1, 1)
+    assert {each["function"] for each in report["unchecked"]} == {"app.py::read", "app.py::write"}
+    lines = [
+        "Not checked with concurrent_call (* marker *):",
+        "  app.py::read, app.py::write",
+        "  Check them *",
+    ]
+    report["result"].stdout.fnmatch_lines(lines)
+
+
+def test_each_kind_gets_a_share_of_the_budget_and_the_rest_is_named(search):
+    kinds = "--redis-fault-kinds=lost_request,restart,concurrent_call"
+    report = search("def test_it(plain): app.view(plain)", kinds, "--redis-fault-budget=3", app=COUNT)
+    assert report["rules"] == ["race_condition"]
+    assert sorted((each["kind"], each["reason"]) for each in report["unchecked"]) == [
+        (kind, "beyond the budget") for kind in ("lost_request", "restart")
+    ]
+
+
+PAIRS = """
+def store(r): r.set("body", "hi"); r.set("status", 200)
+def load(r): return r.get("body") and int(r.get("status"))
+def peek(r): return r.get("body"), r.get("status")
+def finish(r): r.smove("todo", "done", 1)
+def state(r): return "done" if r.scard("done") else "todo" if r.scard("todo") else "unknown"
+def default(r, value): return r.get("a") or (r.set("a", value) and value)
+def pay(r): r.get("paid") or (r.decrby("balance", 10), r.set("paid", 1, ex=60))
+def remove(r):
+    if not r.exists("todo"): raise LookupError
+    r.delete("todo")
+"""
+
+
+@pytest.mark.parametrize(
+    ("calls", "blamed"),
+    [
+        ("store(r); app.load(r)", ["store"]),
+        ("store(r); app.peek(r)", []),
+        ("state(r); app.finish(r)", ["state"]),
+        ("default(r, b'x'); app.default(r, b'y')", ["default"]),
+        ("pay(r)", ["pay"]),
+        ("remove(r)", []),
+    ],
+)
+def test_which_pairs_are_races(search, calls, blamed):
+    suite = f"def test_it(plain): (r := plain).sadd('todo', 1); app.{calls}"
+    report = search(suite, "--redis-fault-kinds=concurrent_call", app=PAIRS)
+    assert ([each["function"] for each in report["findings"]], bool(report["tried"])) == (blamed, True)
 
 
 @pytest.mark.parametrize(
