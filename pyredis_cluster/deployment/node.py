@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.server import Server
+    from pyredis_cluster.server.storage.handover import Handover
 
 _T = TypeVar("_T")
 _Args = TypeVarTuple("_Args")
@@ -68,6 +69,7 @@ class LocalNode(ABC):
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint while this node has it; else 0."""
+        self._handover: Handover | None = None
         self._profile = profile
         self._server: Server | None = None
         self._latest: Server | None = None
@@ -188,6 +190,7 @@ class LocalNode(ABC):
         server = self._server = self._latest = self._new_server()
         self._stay_down()
         self._is_prepared = True
+        server.handover = self._handover
         server.listeners.endpoint_port = self.endpoint_port
         if self._profile is not None:
             from pyredis_cluster.deployment.profiles.service import ProfiledService
@@ -215,6 +218,7 @@ class LocalNode(ABC):
         except StartError as error:
             unknown = f"The server on {self.address} cannot start, and its `loglevel` hides the reason."
             raise StartError(self._explain_start() or str(error) or unknown) from None
+        self._handover = None
         self._started()
 
     def _start_after(self, delay_s: float) -> None:
@@ -267,6 +271,7 @@ class LocalNode(ABC):
         self._require_own_files()
         self.kill()
         self._delete_files(only_snapshot=False)
+        self._handover = None
         self._is_expected = True
 
     @property
@@ -357,6 +362,15 @@ def mark_as_new(node: LocalNode) -> None:
     """Remember the state of a running node as the one to which a reset returns."""
     node._lasting_state = LastingState(node.server)
     node._rewind_random()
+
+
+def kill_keeping_data(node: LocalNode) -> None:
+    """Kill a running node. Its next start gets the present data instead of that in its RDB file. O(1)."""
+    from pyredis_cluster.server.storage.handover import Handover
+
+    if not node.server.config.is_sentinel:
+        node._handover = Handover(node.server)
+    node.kill()
 
 
 async def prepare_clearing(node: LocalNode) -> bool:

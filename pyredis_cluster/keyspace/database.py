@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from heapq import heapify, heappush
 from itertools import chain, islice
 from typing import TYPE_CHECKING, ClassVar, TypeVar
@@ -45,11 +45,20 @@ _FEW_KEYS = 100
 """Up to this many keys, emptying their slots is quicker than making a new list of all slots."""
 
 
+def due_in(deadlines: list[tuple[int, bytes]], now_ms: int, root: int = 0) -> Iterator[bytes]:
+    """The keys in a heap of deadlines whose time has passed. O(their number)."""
+    if root < len(deadlines) and deadlines[root][0] < now_ms:
+        yield deadlines[root][1]
+        yield from due_in(deadlines, now_ms, 2 * root + 1)
+        yield from due_in(deadlines, now_ms, 2 * root + 2)
+
+
 class Database:
     """The keys of one database and their values.
 
     Command handlers use the methods; only a few that run very often access `values` and `expires` directly.
-    Call `changed` once for each change of a key, after the change.
+    Call `changed` once for each change of a key, after the change. A new method that changes the tables must
+    be listed in `deployment.data.undo_log`.
     """
 
     __slots__ = (
@@ -228,6 +237,11 @@ class Database:
         if keyspace.observer is not None:
             keyspace.observer(self, key, NOTIFY_EXPIRED, b"expired")
 
+    def due_keys(self) -> set[bytes]:
+        """The keys that have expired or may have expired fields, and are not deleted yet."""
+        now_ms = self.keyspace.now_ms
+        return {key for key in due_in(self.deadlines, now_ms) if self.expires.get(key, now_ms) < now_ms}
+
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
         """Hook for deleting expired hash fields. Returns whether all of them were deleted.
 
@@ -296,6 +310,11 @@ class Database:
     def forget_sizes(self) -> None:
         """Empty `sizes` and `measured_lengths`."""
         self.sizes, self.measured_lengths = self._like_values({}), self._like_values({})
+
+    def forget_caches(self) -> None:
+        """Drop the sizes and the index for SCAN, which a database that was just loaded does not have."""
+        self.forget_sizes()
+        self.size_counts = self._scan_index = None
 
     def put(self, key: bytes, value: Value) -> None:
         """Set the value of `key`, whether or not the key exists, and remove its expiry time."""

@@ -12,7 +12,7 @@ from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.events import NOTIFY_EXPIRED, NOTIFY_HASH
-from pyredis_cluster.keyspace.database import Database
+from pyredis_cluster.keyspace.database import Database, due_in
 from pyredis_cluster.keyspace.lazy_free import deletion
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.timed_hash import TimedHash
@@ -138,6 +138,11 @@ class TimedDatabase(Database):
                 propagate(self.index, [b"HDEL", key, field])
         self.notify(key, NOTIFY_HASH, b"hexpired")
         self.notify_fields(key, b"hexpired", fields)
+
+    def due_keys(self) -> set[bytes]:
+        """The keys that have expired or may have expired fields, and are not deleted yet."""
+        hashes = due_in(self.field_deadlines, self.keyspace.now_ms)
+        return super().due_keys().union(key for key in hashes if key in self.due_ms)
 
     def expire_due_fields(self, has_time: Callable[[], bool], after_each: Callable[[], None]) -> bool:
         """Delete the expired fields of all hashes. Calls `after_each` after each batch.

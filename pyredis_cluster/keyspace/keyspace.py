@@ -48,6 +48,19 @@ class KeyListener(Protocol):
         """Called before `database_replaced` if the keys were removed."""
 
 
+class WriteLog(Protocol):
+    """Copies keys before they change."""
+
+    def save(self, db: Database, key: bytes) -> None:
+        """Called before a key changes."""
+
+    def attach(self, keyspace: Keyspace) -> None:
+        """Follow the writes to a keyspace."""
+
+    def detach(self) -> None:
+        """Stop following the writes."""
+
+
 class Keyspace:
     """The databases of one server.
 
@@ -91,7 +104,9 @@ class Keyspace:
         "recording",
         "reports_overwrites",
         "slotted",
+        "snapshot_hook",
         "touch_lfu",
+        "undo_log",
         "unsettled",
     )
 
@@ -134,7 +149,9 @@ class Keyspace:
         self.touch_lfu: Callable[[int], int] | None = None
         """Computes the new `Value.lru` from the old one on an access; None if `lru_clock` is used."""
         self.preserve: WriteObserver | None = None
-        """During a snapshot, called with each value that is about to be changed in place."""
+        """Passes each value that is about to be changed in place to `snapshot_hook` and `undo_log`."""
+        self.snapshot_hook: WriteObserver | None = None
+        self.undo_log: WriteLog | None = None
         self.on_write: WriteObserver | None = None
         """A hook that runs before each write: it calls `preserve`, and updates the value's `lru` field.
 
@@ -187,10 +204,22 @@ class Keyspace:
 
         A snapshot uses this to save the old value first. None ends these calls.
         """
-        self.preserve = preserve
+        self.snapshot_hook = preserve
         self._choose_on_write()
 
+    def set_undo_log(self, log: WriteLog | None) -> None:
+        """From now on, tell `log` of each value that is about to be changed in place."""
+        self.undo_log = log
+        self._choose_on_write()
+
+    def _log_and_preserve(self, db: Database, key: bytes, value: Value) -> None:
+        if self.undo_log is not None:
+            self.undo_log.save(db, key)
+        if self.snapshot_hook is not None:
+            self.snapshot_hook(db, key, value)
+
     def _choose_on_write(self) -> None:
+        self.preserve = self.snapshot_hook if self.undo_log is None else self._log_and_preserve
         is_plain = self.touch_lfu is None and self.preserve is None
         self.on_write = None if is_plain else self._prepare_write
 

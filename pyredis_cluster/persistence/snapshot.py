@@ -119,7 +119,7 @@ class Snapshot:
 
         With `slots`, the snapshot only has the keys of these slots.
         """
-        assert keyspace.preserve is None, "another snapshot is being taken"
+        assert keyspace.snapshot_hook is None, "another snapshot is being taken"
         self._keyspace = keyspace
         self._form = form
         self._databases = [_Frozen(db, slots) for db in keyspace.databases if db.values]
@@ -144,7 +144,7 @@ class Snapshot:
 
     def _let_go(self) -> None:
         keyspace = self._keyspace
-        if keyspace.preserve == self._preserve:
+        if keyspace.snapshot_hook == self._preserve:
             keyspace.preserve_with(None)
             for db in keyspace.databases:
                 db.unsaved = None

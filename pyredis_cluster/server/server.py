@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.faults.network import FaultyNetwork
     from pyredis_cluster.server.migrate import Migrations
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
+    from pyredis_cluster.server.storage.handover import Handover
     from pyredis_cluster.system import Clock, Disk, Programs, Random
 
 
@@ -126,6 +127,8 @@ class Server:
         self.background.on_start.append(self._count_background_job)
         config.on_change("rdb-key-save-delay", self.background.delay_changed)
         self.loading = Loading(self)
+        self.handover: Handover | None = None
+        """The data that `start` loads instead of the RDB file."""
         self.persistence = Snapshots(self)
         self.append_only = AppendOnlyFile(self)
         self.cluster: ClusterDriver | None = None
@@ -290,11 +293,12 @@ class Server:
 
     async def _load_data(self) -> None:
         """Load the AOF or the RDB file, while clients get a LOADING error. Raises StartError."""
+        handover, self.handover = self.handover, None
         self.append_only.look()
         if self.append_only.is_enabled:
             await self.append_only.load()
         else:
-            await load_snapshot(self, is_replica=self.starts_as_replica)
+            await load_snapshot(self, handover, is_replica=self.starts_as_replica)
         self.append_only.loaded()
         if self.cluster is not None and not self.stopped.is_set():
             check_databases(self)

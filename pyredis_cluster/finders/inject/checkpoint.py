@@ -1,51 +1,118 @@
-"""Gives servers the data back that they had before a test, so that the test can be called again."""
+"""Gives servers their earlier data back, so that a test or a call can be repeated."""
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.deployment.data.snapshot import put_back, take
-from pyredis_cluster.deployment.node import driver_of
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.data.undo_log import Copies, Location, View, copy_of
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.shapes.single import Deployment
+    from pyredis_cluster.server.server import Server
 
 
 class Checkpoint:
-    """The data of all primaries. Unlike a snapshot, it leaves roles, slots and connections as they are."""
+    """The data of all primaries. Unlike a snapshot, it leaves roles, slots and connections as they are.
+
+    Create and use it in the servers' loop. It copies a key only when that is about to change. Checkpoints can
+    be restored any number of times, in any order, and need not be closed.
+    """
 
     def __init__(self, deployment: Deployment[Any]) -> None:
         self.deployment = deployment
-        self._copies = [take(node.server) for node in self._primaries()]
-        engines: list[Any] = [node.server.state.scripting for node in self._primaries()]
-        self._scripts = {code.source for each in engines if each for code in each.scripts.known.values()}
+        states = [node.server.state for node in self._primaries()]
+        self._views = [View(state.keyspace) for state in states]
+        self._timed: Copies = {}
+        """The restored keys that expire. The views have them with later expiry times."""
+        self._scripts = {source for node in self._primaries() for source in _scripts_of(node)}
+        if states:
+            states[0].update_time()
+            self._time_ms = states[0].keyspace.now_ms
+            self._functions = list(states[0].function_libraries)
+            self._of_modules = states[0].modules.restoring_requests()
 
     def _primaries(self) -> list[LocalNode]:
         running = self.deployment.running
         return [node for node in running if not (node.is_replica or node.server.config.is_sentinel)]
 
     def restore(self) -> None:
-        """Replace the data of each primary with the keys that belong to it now."""
-        timed = {key: value for copy in self._copies for key, value in copy.timed_hashes.items()}
-        for node in self._primaries() if self._copies else ():
-            databases: dict[int, list[tuple[bytes, bytes, int]]] = {}
-            for copy in self._copies:
-                for number, entries in copy.databases.items():
-                    databases.setdefault(number, []).extend(each for each in entries if _owns(node, each[0]))
-            put_back(node.server, replace(self._copies[0], databases=databases, timed_hashes=timed))
+        """Give each changed key its value and remaining TTL back, on the primary that owns it now.
+
+        O(keys written since the last restore). All keys of a shard are compared if it has another primary or
+        has loaded its files, and are rewritten if its search indexes have changed.
+        """
+        servers = [node.server for node in self._primaries()]
+        if not (servers and self._views):
+            return
+        for server in servers:
+            server.state.update_time()
+            self._restore_definitions(server)
+        originals = self._originals(self.changed())
+        if all(any(_owns(server, key) for server in servers) for _, key in originals):
+            self._views = []  # They are needed only for keys whose primary is down.
+        self._write(originals)
+        if not self._views:
+            self._views = [View(server.state.keyspace) for server in servers]
+            self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
+
+    def changed(self) -> set[Location]:
+        """The keys that may differ from the checkpoint."""
+        locations = set(self._timed).union(*(view.changed() for view in self._views))
+        present = {node.server.state.keyspace for node in self._primaries()}
+        for keyspace in present ^ {view.keyspace for view in self._views}:
+            locations.update((db.index, key) for db in keyspace.databases for key in db.values)
+        return locations
+
+    def _originals(self, locations: set[Location]) -> Copies:
+        originals: Copies = dict.fromkeys(ordered := sorted(locations))
+        for view in self._views:
+            for location, copy in view.existing(ordered):
+                if copy.expires_ms is None or copy.expires_ms >= self._time_ms:
+                    originals[location] = copy
+        return {location: self._timed.get(location, copy) for location, copy in originals.items()}
+
+    def _write(self, copies: Copies) -> None:
+        for server in (node.server for node in self._primaries()):
+            keyspace, requests, selected = server.state.keyspace, [], 0
+            delay_ms = keyspace.now_ms - self._time_ms
+            for (number, key), copy in copies.items():
+                db = keyspace.databases[number]
+                if copy is None or not _owns(server, key):
+                    request = [b"DEL", key] if key in db.values else None
+                else:
+                    request = (
+                        copy.request(key, delay_ms) if copy.is_timed or copy != copy_of(db, key) else None
+                    )
+                if request is not None:
+                    requests += [request] if number == selected else [[b"SELECT", b"%d" % number], request]
+                    selected = number
+            if requests:
+                apply_unchecked(server, requests)
+
+    def _restore_definitions(self, server: Server) -> None:
+        if server.state.modules.restoring_requests() != self._of_modules:
+            apply_unchecked(server, [[b"FLUSHALL", b"SYNC"], *self._of_modules])
+        if list(server.state.function_libraries) != self._functions:
+            loads = [[b"FUNCTION", b"LOAD", code] for code in self._functions]
+            apply_unchecked(server, [[b"FUNCTION", b"FLUSH"], *loads])
 
     def load_scripts(self) -> None:
         """Give each primary the earlier scripts, which a restart has removed."""
         for node in self._primaries():
-            for source in self._scripts:
+            for source in self._scripts - _scripts_of(node):
                 node.run("SCRIPT", "LOAD", source)
 
 
-def _owns(node: LocalNode, key: bytes) -> bool:
-    if node.server.cluster is None:
+def _scripts_of(node: LocalNode) -> set[bytes]:
+    engine: Any = node.server.state.scripting
+    return {code.source for code in engine.scripts.known.values()} if engine else set()
+
+
+def _owns(server: Server, key: bytes) -> bool:
+    if server.cluster is None:
         return True
-    state = driver_of(node).core.state
+    state = server.cluster.core.state
     return state.slots[key_slot(key)] is state.myself

@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from pyredis_cluster.server.errors import StateError
-
-if TYPE_CHECKING:
-    from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.node import LocalNode, kill_keeping_data
 
 
 class Restart:
-    """Creating this kills `node`. Raises StateError if it cannot save its data.
+    """Creating this kills `node`. Its data stays in memory, so that its size does not matter.
 
     What a test has set by CONFIG SET, ACL or REPLICAOF stands for the files of a real server, and is kept.
     """
@@ -19,12 +14,7 @@ class Restart:
     def __init__(self, node: LocalNode) -> None:
         self._node, self._old = node, node.server
         self._primary = self._old.replication_roles.primary
-        if not self._old.config.is_sentinel:
-            if self._old.background.is_saving:
-                self._old.background.cancel()
-            if not self._old.persistence.save():
-                raise StateError(f"the server on {node.address} cannot save its data")
-        node.kill()
+        kill_keeping_data(node)
 
     async def recover(self) -> None:
         """Start the node again, unless the test has done so. Raises StartError."""

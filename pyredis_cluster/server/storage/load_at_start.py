@@ -16,10 +16,11 @@ from pyredis_cluster.server.storage.loading import Done, advise_modules, is_whol
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
+    from pyredis_cluster.server.storage.handover import Handover
 
 
-async def load_snapshot(server: Server, *, is_replica: bool) -> None:
-    """Load the file `dbfilename`, if it exists. Clients get a LOADING error meanwhile.
+async def load_snapshot(server: Server, handover: Handover | None, *, is_replica: bool) -> None:
+    """Load `handover`, or else the file `dbfilename` if it exists. Clients get a LOADING error meanwhile.
 
     Returns early if the server is shut down. Raises StartError for a file that cannot be loaded completely,
     so that clients are never served an incomplete dataset; the reason is in the log.
@@ -27,7 +28,7 @@ async def load_snapshot(server: Server, *, is_replica: bool) -> None:
     config, log, state = server.config, server.log, server.state
     started_ns = state.monotonic_ns()
     try:
-        data = server.disk.read(config.path("dbfilename"))
+        data = handover.rdb if handover else server.disk.read(config.path("dbfilename"))
     except FileNotFoundError:
         return
     except OSError as error:
@@ -52,6 +53,8 @@ async def load_snapshot(server: Server, *, is_replica: bool) -> None:
     except Exception as failure:
         _explain(server, failure)
         raise StartError from None
+    if handover is not None:
+        expired = handover.move_keys(server, is_replica=is_replica)
     log.notice(f"DB loaded from disk: {(state.monotonic_ns() - started_ns) / 1e9:.3f} seconds")
     if server.loading.replication_note is not None and server.persistence.on_history is not None:
         server.persistence.on_history(server.loading.replication_note)
