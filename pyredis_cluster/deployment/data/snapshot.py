@@ -120,7 +120,9 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
     Commands of a client could be refused, because a slot is migrating or has another owner, or for lack of
     memory.
     """
-    server.work(ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed).apply, (requests,))
+    session = ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed)
+    server.work(session.apply, (requests,))
+    session.running_argv = []  # It may be large, and only the garbage collector frees the session.
 
 
 def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:

@@ -512,6 +512,8 @@ class ClientConnection(PacedProtocol):
         self.session = self._transport = self._broken = session.transaction = None
         self._parse = self._parser.parse
         del session.call.session
+        # A fault or an ended server may still refer to the client, and its last request may be large.
+        self._parser.completed, session.running_argv = [], []
 
 
 def _has_running_command(session: Session) -> bool:

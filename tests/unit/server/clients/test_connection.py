@@ -307,6 +307,17 @@ async def test_a_client_is_freed_without_the_garbage_collector(words):
             gc.enable()
 
 
+async def test_a_closed_client_does_not_keep_its_last_request():
+    async with serving() as server:
+        async with peer(server) as client:
+            client.send(b"SET key value\r\n")
+            await until(lambda: server.state.statistics.reads_processed)
+            (connection,) = server.clients.connections
+            session = connection.session
+        await until(lambda: connection.session is None)
+        assert session.running_argv == connection._parser.completed == []
+
+
 async def test_a_connection_that_begins_after_the_end_of_the_server_is_closed():
     async with serving() as server:
         late = server.clients.new_connection()
