@@ -7,11 +7,28 @@ import contextlib
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 
 from pyredis_cluster.finders.inject.injector import Injector
+
+
+class _WithQuickSleep:
+    """Stands for the module `time` or `asyncio` in a cluster client, which has retry loops of its own."""
+
+    def __init__(self, module: Any, quick: Callable[[float], object]) -> None:
+        self._module, self._quick = module, quick
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._module, name)
+
+    def sleep(self, seconds: float) -> object:
+        # Other pauses wait for the real clock, for another client, or for a turn of the event loop.
+        caller = sys._getframe(1).f_code.co_name
+        is_backoff = seconds > 0 and ("execute" in caller or "send_cluster_commands" in caller)
+        return self._quick(seconds) if is_backoff else self._module.sleep(seconds)
 
 
 @contextlib.contextmanager
@@ -32,10 +49,12 @@ def without_backoff(injector: Injector) -> Iterator[None]:
 
     with pytest.MonkeyPatch.context() as patches:
         for library in ("redis", "valkey"):
-            for name, usual, quick in (
-                ("retry", time.sleep, sleep),
-                ("asyncio.retry", asyncio.sleep, sleep_in_task),
+            for package, usual, quick in (
+                (library, time, sleep),
+                (f"{library}.asyncio", asyncio, sleep_in_task),
             ):
-                if getattr(module := sys.modules.get(f"{library}.{name}"), "sleep", None) is usual:
+                if getattr(module := sys.modules.get(f"{package}.retry"), "sleep", None) is usual.sleep:
                     patches.setattr(module, "sleep", quick)
+                if getattr(module := sys.modules.get(f"{package}.cluster"), usual.__name__, None) is usual:
+                    patches.setattr(module, usual.__name__, _WithQuickSleep(usual, quick))
         yield
