@@ -26,6 +26,7 @@ from pyredis_cluster.finders.search import Request, Search
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempts, argument_for
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
+from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
@@ -119,7 +120,7 @@ class SearchHooks:
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
-        with _without_warnings():
+        with _without_warnings(), without_coverage():
             try:
                 at_once(search.complete_plan(runs.execute))
                 with Progress(self._config, len(search.plan)) as progress:
