@@ -158,6 +158,8 @@ def pytest_configure(config: pytest.Config) -> None:
     injects_faults = searches or option.redis_faults or option.redis_fault_at
     if injects_faults and getattr(option, "forked", False):
         raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
+    if injects_faults:
+        _require_pytest_7()
     if checks or injects_faults:
         _refuse_shared_port(config)
         _enter_project(config)
@@ -187,6 +189,13 @@ def is_search(config: pytest.Config) -> bool:
     return bool(option.redis_find_bugs or option.redis_find_bugs_json or is_of_call)
 
 
+def _require_pytest_7() -> None:
+    if not hasattr(pytest, "version_tuple"):
+        raise pytest.UsageError(
+            f"the bug search and fault runs need pytest 7 or later, not {pytest.__version__}"
+        )
+
+
 def _refuse_shared_port(config: pytest.Config) -> None:
     has_workers = getattr(config.option, "dist", "no") != "no" and config.option.tx
     if has_workers and any(port_of(config, fixture) for fixture in FIXTURES):
@@ -211,6 +220,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 
 def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
+    _require_pytest_7()
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 
     if not config.pluginmanager.has_plugin(MARKER):
