@@ -53,7 +53,7 @@ class Checkpoint:
         originals = self._originals(self.changed())
         if all(any(_owns(server, key) for server in servers) for _, key in originals):
             self._views = []  # They are needed only for keys whose primary is down.
-        self._write(originals)
+        self.write(originals, is_original=True)
         if not self._views:
             self._views = [View(server.state.keyspace) for server in servers]
             self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
@@ -66,6 +66,13 @@ class Checkpoint:
             locations.update((db.index, key) for db in keyspace.databases for key in db.values)
         return locations
 
+    def differences(self) -> Copies:
+        """Copy the keys whose values differ from the checkpoint."""
+        originals = self._originals(self.changed())
+        present = Checkpoint(self.deployment)._originals(set(originals))
+        contents = {location: copy and copy.content for location, copy in originals.items()}
+        return {at: copy for at, copy in present.items() if (copy and copy.content) != contents[at]}
+
     def _originals(self, locations: set[Location]) -> Copies:
         originals: Copies = dict.fromkeys(ordered := sorted(locations))
         for view in self._views:
@@ -74,10 +81,11 @@ class Checkpoint:
                     originals[location] = copy
         return {location: self._timed.get(location, copy) for location, copy in originals.items()}
 
-    def _write(self, copies: Copies) -> None:
+    def write(self, copies: Copies, *, is_original: bool = False) -> None:
+        """Write keys to their owners. With `is_original`, the time since the checkpoint is added to TTLs."""
         for server in (node.server for node in self._primaries()):
             keyspace, requests, selected = server.state.keyspace, [], 0
-            delay_ms = keyspace.now_ms - self._time_ms
+            delay_ms = keyspace.now_ms - self._time_ms if is_original else 0
             for (number, key), copy in copies.items():
                 db = keyspace.databases[number]
                 if copy is None or not _owns(server, key):

@@ -10,7 +10,7 @@ import tempfile
 import threading
 import time
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
@@ -38,7 +38,6 @@ class Servers:
 
     def __init__(self, options: Mapping[str, Any]) -> None:
         self.options = options
-        self.on_start: Callable[[FakeServer], None] | None = None
         self._running: dict[Server, weakref.ref[FakeServer]] = {}
         self._collect_at = _STARTS_PER_COLLECTION
         self._process_id = os.getpid()
@@ -53,12 +52,6 @@ class Servers:
             self._collect_at = len(self._running) + _STARTS_PER_COLLECTION
         SHARED.start(fake._server)
         self._running[fake._server] = weakref.ref(fake)
-        if self.on_start is not None:
-            self.on_start(fake)
-
-    def in_use(self) -> list[FakeServer]:
-        """The instances that still exist."""
-        return [fake for each in list(self._running.values()) if (fake := each()) is not None]
 
     def stop_unused(self) -> None:
         """Stop the servers that no client can reach any more."""

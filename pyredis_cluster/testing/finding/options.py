@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import pytest
 
-from pyredis_cluster.testing.fixtures.ini import FIXTURES, port_of
+from pyredis_cluster.testing.fixtures.ini import FIXTURES, keeps_data, port_of
 
 MARKER: Final = "redis_faults"
 """The name of the marker, of the plugin that runs such tests, and of its attribute in their reports."""
@@ -229,9 +229,15 @@ def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
 
 def _attempts_of(config: pytest.Config) -> Any:
     from pyredis_cluster.testing.finding.attempts import Attempts
+    from pyredis_cluster.testing.finding.first_data import FirstData
 
     if not config.pluginmanager.has_plugin(_ATTEMPTS):
-        config.pluginmanager.register(Attempts(), _ATTEMPTS)
+        config.pluginmanager.register(attempts := Attempts(), _ATTEMPTS)
+        try:
+            if keeps_data(config) or config.option.redis_replace_fakeredis:
+                config.pluginmanager.register(FirstData(config, attempts))
+        except ValueError as error:
+            raise pytest.UsageError(str(error)) from None
     return config.pluginmanager.get_plugin(_ATTEMPTS)
 
 

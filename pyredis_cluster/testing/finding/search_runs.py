@@ -38,7 +38,6 @@ from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_aga
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
 from pyredis_cluster.testing.finding.time_limit import ended_after
-from pyredis_cluster.testing.fixtures.ini import keeps_data
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
@@ -125,7 +124,7 @@ class SearchRuns:
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
         """A context for the call of a test, which adds to `runs` while the fixtures and the fault last."""
-        is_undone = bool(trial.point or trial.is_follow_up or keeps_data(item.config))
+        is_undone = bool(trial.point or trial.is_follow_up)
         groups = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
         earlier = [SHARED.call(Checkpoint, group.deployment) for group in groups * is_undone]
         injector.tracer = Tracer(partial(_end_outage, injector))
@@ -145,7 +144,7 @@ class SearchRuns:
                 trial.point and run.hit and (trial.point.fault, run.hit.caller.function or run.hit.shape)
             )
             is_checked = _needs_second_call(trial, run) and subject not in self._recovered
-            if is_checked or trial.is_follow_up or keeps_data(item.config):
+            if is_checked or trial.is_follow_up:
                 injector.cut_short(only_passing=True)
                 SHARED.run(injector.subside())
             if is_checked:
@@ -153,9 +152,6 @@ class SearchRuns:
                 runs.append(replace(run, second_call=injector.second_call(relapse)))
                 if subject and relapse is None:
                     self._recovered.add(subject)
-            for data in earlier if keeps_data(item.config) else ():  # No reset will undo this run.
-                SHARED.call(data.restore)
-                SHARED.call(data.load_scripts)
 
 
 def _end_outage(injector: Injector) -> None:

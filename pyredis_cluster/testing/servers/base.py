@@ -175,6 +175,8 @@ class Hosted(ABC, Generic[_NodeT]):
                 self._end()
                 raise
             else:
+                for callback in EVERYWHERE.on_start:
+                    callback(self)
                 return
 
     def _create_certificates(self) -> Certificates:

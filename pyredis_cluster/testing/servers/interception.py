@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 
@@ -21,6 +21,8 @@ class Interception:
 
     def __init__(self) -> None:
         self.groups: WeakSet[Hosted[Any]] = WeakSet()
+        self.on_start: list[Callable[[Hosted[Any]], None]] = []
+        """These are called with each group that has started, in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()
 
     @property
