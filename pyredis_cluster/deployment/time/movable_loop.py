@@ -96,6 +96,8 @@ class MovableLoop:
         self._wakeup: real_time.Cancellable | None = None
         self._wakeup_s = math.inf
         self._is_moving = False
+        self._least_offset_ns: int | None = None
+        """While a running clock is moved, how far `data_unix_ns` may be from the real time: 0 or less."""
         self.patched_ns: int | None = None
         """If set, `data_unix_ns` follows this Unix time instead of `time.time_ns`."""
 
@@ -117,12 +119,14 @@ class MovableLoop:
 
     def data_unix_ns(self) -> int:
         """The time for expiry and TIME. Unlike `unix_ns`, it follows freezegun and time-machine."""
-        if self._standing_s is not None:
-            return self._data_begin_ns + int(self._standing_s * 1e9)
         try:
-            return (self.patched_ns or time.time_ns()) + self._offset_ns
+            real_ns = self.patched_ns or time.time_ns()
         except IndexError:  # The test's thread is just ending a freeze of freezegun.
-            return real_time.unix_ns() + self._offset_ns
+            real_ns = real_time.unix_ns()
+        if self._standing_s is None:
+            return real_ns + self._offset_ns
+        moved_ns = self._data_begin_ns + int(self._standing_s * 1e9)
+        return moved_ns if self._least_offset_ns is None else max(moved_ns, real_ns + self._least_offset_ns)
 
     def call_later(
         self,
@@ -223,6 +227,8 @@ class MovableLoop:
         self._check_unmoved()
         if self._standing_s is not None:
             self._offset_ns = self.data_unix_ns() - (self.patched_ns or time.time_ns())
+            if self._least_offset_ns is not None:
+                self._offset_ns, self._least_offset_ns = max(self._offset_ns, self._least_offset_ns), None
             self._offset_s = self._standing_s - real_time.monotonic()
             self._standing_s = None
             self._wake_when_due()
@@ -237,12 +243,16 @@ class MovableLoop:
     def moving(self) -> Iterator[None]:
         """A context in which only `pass_until` and `jump` move time.
 
+        On a busy machine, that can be slower than real time. Then timers are late, but the time for expiry
+        and TIME keeps up, because clients compare it with their own.
+
         Raises RuntimeError inside another such context.
         """
         self._check_unmoved()
         was_standing = self._standing_s is not None
         self.stand_still()
         self._is_moving = True
+        self._least_offset_ns = None if was_standing else min(self._offset_ns, 0)
         try:
             yield
         finally:

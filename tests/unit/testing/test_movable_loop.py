@@ -128,3 +128,16 @@ async def test_long_timers_are_no_ticks() -> None:
     assert loop.next_long_timer_s() == float("inf")
     loop.call_later(100, print)
     assert loop.next_long_timer_s() == pytest.approx(began_s + 100, abs=1)
+
+
+@pytest.mark.parametrize(("is_frozen", "passed_s"), [(False, 5), (True, 1)])
+async def test_only_a_frozen_clock_falls_behind_in_a_slow_move(is_frozen: bool, passed_s: int) -> None:
+    loop = movable()
+    loop.patched_ns = 100 * 10**9
+    if is_frozen:
+        loop.stand_still()
+    with loop.moving():
+        await loop.pass_until(loop.time() + 1)
+        loop.patched_ns += 5 * 10**9
+        assert loop.data_unix_ns() / 1e9 == pytest.approx(100 + passed_s)
+    assert loop.data_unix_ns() / 1e9 == pytest.approx(100 + passed_s)
