@@ -154,6 +154,13 @@ class Search(Engine[Case]):
             self.results.retries += bool(evidence.client_repeats)
         if _is_conclusive(evidence):
             self._settled.add(variant_of(step))
+            if (
+                step.point.fault is Fault.LOST_REQUEST
+                and evidence.call.error
+                and evidence.call.requests[-1] is run.hit
+            ):
+                # The call gives up at once, so it does not matter how long the servers stay away.
+                self._settled.add(variant_of(step._replace(point=step.point._replace(fault=Fault.OUTAGE))))
         if matches := judge(evidence):
             return case_of(step, evidence, matches, request.baseline, is_strict=request.fails_on_warnings)
         return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Iterable, Iterator
 from functools import cache
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.types.string import String
@@ -14,6 +14,8 @@ from pyredis_cluster.persistence.rdb.dump import dump_payload
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
+
+_LARGE_BYTES: Final = 10_000
 
 
 class Copy(NamedTuple):
@@ -133,7 +135,15 @@ class UndoLog:
         if not self._layers:
             self.detach()
         elif (db.index, key) not in (layer := self._layers[-1][1]):
-            layer[db.index, key] = copy_of(db, key)
+            layer[db.index, key] = self._shared((db.index, key), copy_of(db, key))
+
+    def _shared(self, location: Location, copy: Copy | None) -> Copy | None:
+        """Keep a large value only once, even if many tests write it."""
+        if copy is not None and isinstance(copy.content, bytes) and len(copy.content) >= _LARGE_BYTES:
+            for _, layer in self._layers:
+                if (earlier := layer.get(location)) and earlier.content == copy.content:
+                    return copy._replace(content=earlier.content)
+        return copy
 
     def _merge_dropped(self) -> None:
         self._dropped.clear()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import cache
 from typing import Final
 
 from pyredis_cluster.finders.callers import Caller
@@ -52,11 +53,15 @@ def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
     steps depends on a hash, so that a new test changes little of the plan.
     """
 
+    @cache
+    def cost_of(test: Test) -> tuple[int, int]:
+        requests = test.run.requests
+        return sum(sent.ending is When.WAITING for sent in requests), len(requests).bit_length()
+
     def preference(pair: tuple[int, Step]) -> tuple[int, ...]:
         turn, (test, point, sent, _) = pair
-        cost = len(test.run.requests).bit_length()
-        chance = zlib.crc32(f"{seed} {test.name} {point}".encode(errors="replace"))
-        return turn, _MOMENTS.index(point.when), not sent.has_written, cost, chance
+        chance = zlib.crc32(f"{seed} {test.name} {point.at}".encode(errors="replace"))
+        return turn, _MOMENTS.index(point.when), not sent.has_written, *cost_of(test), chance
 
     in_tests = with_turns(steps, lambda step: (step.test, variant_of(step)))
     preferred = [step for _, step in sorted(_first_few(in_tests), key=preference)]

@@ -232,6 +232,13 @@ class Run:
         """All requests, as if they were one call."""
         return Call(self.requests)
 
+    @property
+    def has_large_values(self) -> bool:
+        """Whether it has used a key of a megabyte."""
+        return any(
+            state and state.size >= 1_000_000 for sent in self.requests for state in sent.after.values()
+        )
+
     def request_at(self, point: Point) -> Sent | None:
         """The request that a point names."""
         return next((sent for sent in self.requests if sent.is_at(point)), None)

@@ -149,6 +149,10 @@ class Tracer:
         )
         if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
+        if role is Role.TEST and self.running and PROJECT.file_of(frame).role is Role.TEST:
+            role = Role.HELPER  # A view in conftest.py is a part of its call.
+        elif role is Role.TEST and parent is not None and parent.parent is None:
+            parent.role = Role.TEST  # It only runs the test, as Django's TestCase does.
         if parent is not None and Role.TEST < role <= parent.role:
             is_view = is_users and not parent.is_users and parent.role is Role.APPLICATION
             if runner == parent.runner and not (is_view or _is_wrapped_command(frame)):

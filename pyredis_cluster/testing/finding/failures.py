@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 import pytest
+from _pytest.reports import TestReport  # pytest 6 does not export it.
 
 
 class Failures:
@@ -28,7 +29,7 @@ class Failures:
         terminal._set_main_color()
 
 
-def _report(name: str, when: Literal["setup", "teardown"], text: str | None) -> pytest.TestReport:
-    return pytest.TestReport(
+def _report(name: str, when: Literal["setup", "teardown"], text: str | None) -> TestReport:
+    return TestReport(
         name, (name, None, name), {}, "passed" if text is None else "failed", text or None, when
     )

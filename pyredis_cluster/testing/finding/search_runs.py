@@ -82,9 +82,10 @@ class SearchRuns:
             reason = f"a fixture fails after an earlier fault ({quoted(run, failure.headline)})"
             obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
             run = Run(injection=Injection(trial.point, obstacle=obstacle), failure=failure)
-        if run.failure is not None and run.failure.is_endless:
-            attempt.error = error = None
-            gc.collect()  # This runs the `finally` blocks of abandoned tasks, which may undo patches.
+        if run.has_large_values or (run.failure is not None and run.failure.is_endless):
+            del attempt, error
+            # Free large values, and run the `finally` blocks of abandoned tasks, which may undo patches.
+            gc.collect()
         return run
 
     def _attempt(self, item: pytest.Item, attempt: Attempt) -> Attempt:

@@ -118,6 +118,14 @@ def test(name, client, db):
     Site.objects.create(name="shop", domain="shop.test")
     assert client.post(f"/{name}").status_code == 200
 """
+DJANGO_CASE = """
+import django.test
+class Case(django.test.TestCase):
+    def setUp(self):
+        Site.objects.create(name="shop", domain="shop.test")
+        with shop.redis.from_url(shop.os.environ["REDIS_URL"]) as r:
+            r.pipeline().mset({"likes": 5, "token": "ann"}).rpush("delayed", "job").execute()
+""" + "".join(f'    def test_{x}(self): self.client.post("/{x}")\n' for x in re.findall(r"(\w+)\(r\):", SHOP))
 POOL = "from concurrent.futures import ThreadPoolExecutor\npool = ThreadPoolExecutor(4)\n"
 AWAITING = "async def view(name): return await shop.serve(name)"
 WAYS = {
@@ -133,6 +141,7 @@ WAYS = {
         'def test(name):\n with api.app_context(), api.test_client() as c: c.get("/"); c.post(f"/{name}")',
     ),
     "Django": (DJANGO, DJANGO_TEST),
+    "Django-TestCase": (DJANGO, DJANGO_CASE),
     "asyncio.run": (AWAITING, "def test(name): asyncio.run(view(name))"),
     "uvloop": (AWAITING, "import uvloop\ndef test(name): uvloop.run(view(name))"),
     "executor-in-test": (POOL, "def test(name): pool.submit(shop.serve, name).result()"),
