@@ -153,14 +153,8 @@ class Search(Engine[Case]):
             self.results.breaks += 1
             self.results.retries += bool(evidence.client_repeats)
         if _is_conclusive(evidence):
-            self._settled.add(variant_of(step))
-            if (
-                step.point.fault is Fault.LOST_REQUEST
-                and evidence.call.error
-                and evidence.call.requests[-1] is run.hit
-            ):
-                # The call gives up at once, so it does not matter how long the servers stay away.
-                self._settled.add(variant_of(step._replace(point=step.point._replace(fault=Fault.OUTAGE))))
+            for fault in _equivalent_faults(evidence):
+                self._settled.add(variant_of(step._replace(point=step.point._replace(fault=fault))))
         if matches := judge(evidence):
             return case_of(step, evidence, matches, request.baseline, is_strict=request.fails_on_warnings)
         return None
@@ -215,3 +209,14 @@ def _is_conclusive(evidence: Evidence) -> bool:
         return False
     has_coped = (evidence.client_repeats and not hit.has_written) or evidence.has_restarted_unseen
     return evidence.is_told if run.breaks else bool(has_coped) and run.failure is None
+
+
+def _equivalent_faults(evidence: Evidence) -> Iterator[Fault]:
+    """Yield the faults that end like this one. If a call gives up at once, the cause does not matter."""
+    yield evidence.fault
+    call, requests = evidence.call, evidence.normal.requests
+    if evidence.fault is Fault.LOST_REQUEST and call.error and call.requests[-1] is evidence.hit:
+        # Unlike a lost request, these faults also affect scripts and other connections.
+        is_alone = all(sent.connection == requests[0].connection for sent in requests)
+        if is_alone and not any(sent.command.startswith("evalsha") for sent in requests):
+            yield from (Fault.RESTART, Fault.OUTAGE)

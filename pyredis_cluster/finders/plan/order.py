@@ -79,7 +79,7 @@ def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
 def in_shares(steps: Sequence[Step]) -> list[Step]:
     """Let the faults take turns, so that each gets its share of any budget. Races get every other step."""
     mixed = in_turns(
-        sorted(steps, key=lambda step: step.point.fault.has(Trait.SLOW)), lambda step: step.point.fault
+        sorted(steps, key=lambda step: list(Fault).index(step.point.fault)), lambda step: step.point.fault
     )
     runs = in_turns([step for step in mixed if step.needs_run], lambda step: bool(step.calls))
     return [step for step in steps if not step.needs_run] + runs

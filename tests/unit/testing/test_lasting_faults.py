@@ -15,7 +15,6 @@ import pytest
 import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, try_faults
-from pyredis_cluster.finders import strict
 from pyredis_cluster.finders.faults import ALL_KINDS, KINDS
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.sampling import points_of
@@ -25,6 +24,7 @@ from pyredis_cluster.finders.record.runs import (
     Injection,
     Run,
 )
+from pyredis_cluster.finders.report import texts
 from pyredis_cluster.finders.report.texts import listener_text
 from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.fault_block import injecting
@@ -362,7 +362,7 @@ def test_the_summary_names_the_kinds_that_could_not_apply(redis_server, monkeypa
         return try_faults(lambda: client.get("a"), "black_hole", "dead", "kill", "race").splitlines()
 
     client = redis_server.client(socket_timeout=1, **RETRY)
-    monkeypatch.setattr(strict, "CAN_DROP", False)
+    monkeypatch.setattr(texts, "CAN_DROP", False)
     *needs, weaker, last = summary()
     assert needs == [
         "Not tried: kill, dead. Requires a replica that takes over. Use redis_cluster or redis_sentinel.",
