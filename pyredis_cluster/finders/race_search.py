@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from pyredis_cluster.finders.inject.stage import Play, Stage
-from pyredis_cluster.finders.judge.races import race_in
+from pyredis_cluster.finders.judge.races import Race, race_in
 from pyredis_cluster.finders.plan.pauses import pauses_of
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
@@ -17,7 +17,7 @@ NOT_SERIAL: Final = Obstacle(
 )
 
 
-async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call]) -> Overlap | None:
+async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call]) -> Race | None:
     """Pause each of the `pausable` calls wherever the other can matter. Raises NotReachedError.
 
     `usual` has the records of those calls that the test has made on the stage's data.
@@ -30,7 +30,7 @@ async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, C
                 _check_serial(play, first, usual.get(first))
                 serial[first].append(play.run)
 
-    async def confirmed(paused: int, pause: int) -> Overlap | None:
+    async def confirmed(paused: int, pause: int) -> Race | None:
         # Serial runs before and after each overlapping one show what is random, or depends on the time.
         runs: list[Run] = []
         for _ in range(2):
@@ -41,14 +41,16 @@ async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, C
             await run_serially()
             if not race_in(Overlap(paused, runs, serial)):
                 return None
-        return Overlap(paused, tuple(runs), tuple(map(tuple, serial)))
+        return race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))))
 
     await run_serially()
+    doubtful = None
     for paused in pausable:
         for pause in pauses_of(paused, serial[paused][0], serial[1 - paused][0]):
-            if overlap := await confirmed(paused, pause):
-                return overlap
-    return None
+            if (race := await confirmed(paused, pause)) and race.is_harmful:
+                return race
+            doubtful = doubtful or race
+    return doubtful
 
 
 def _check_serial(play: Play, first: int, usual: Call | None) -> None:

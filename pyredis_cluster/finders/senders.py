@@ -39,7 +39,7 @@ def senders_of(address: str) -> list[Stack]:
     if port == _port_in(here) and _has_caller(here):
         return [here]
     threads = [here, *_other_threads()]
-    tasks = (_frames_of(task) for loop in _loops_in(threads) for task in asyncio.all_tasks(loop))
+    tasks = (_stack_of(task) for loop in _loops_in(threads) for task in asyncio.all_tasks(loop))
     clients = []
     for stack in filter(lambda each: any(map(_is_of_client, each)), chain(threads, tasks)):
         clients.append((stack, used := _port_in(stack)))
@@ -96,6 +96,21 @@ def _other_threads() -> list[Stack]:
     frames = list(sys._current_frames().values())
     frames.remove(sys._getframe())
     return list(map(frames_from, frames))
+
+
+def _stack_of(task: asyncio.Task[Any]) -> Stack:
+    stack = _frames_of(task)
+    return stack + stack_awaiting(task) if stack and _is_of_client(stack[-1]) else stack
+
+
+def stack_awaiting(task: asyncio.Task[Any]) -> Stack:
+    """The stack that has passed a task's coroutine to `gather` or `wait_for`; empty if there is none."""
+    for other in asyncio.all_tasks(task.get_loop()):
+        stack, awaited = _frames_of(other), getattr(other, "_fut_waiter", None)
+        is_timed = stack and stack[0].f_code.co_name == "wait_for" and stack[0].f_locals.get("fut") is task
+        if is_timed or task in getattr(awaited, "_children", [awaited]):
+            return stack
+    return []
 
 
 def _frames_of(task: asyncio.Task[Any]) -> Stack:

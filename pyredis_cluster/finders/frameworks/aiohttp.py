@@ -16,4 +16,6 @@ class Aiohttp(Framework):
 
     def outcome_of(self, result: Any) -> Outcome:
         # The test has not read the body yet, so it must stay in the buffer.
-        return http_outcome(result.status, result._body or b"".join(getattr(result.content, "_buffer", ())))
+        return http_outcome(
+            result.status, result.headers, result._body or b"".join(getattr(result.content, "_buffer", ()))
+        )

@@ -44,6 +44,8 @@ class Framework:
         yield contextlib.nullcontext
 
 
-def http_outcome(status: int, body: object) -> Outcome:
-    """The outcome for an HTTP response. The body of a redirection is boilerplate."""
-    return Response(status, b"" if status // 100 == 3 else value_of(body), status >= 400, status == 500), None
+def http_outcome(status: int, headers: Any, body: object) -> Outcome:
+    """The outcome for an HTTP response. A redirection has its target in place of the body."""
+    if status // 100 == 3:
+        body = headers.get("Location", "").encode()
+    return Response(status, value_of(body), status >= 400, status == 500), None

@@ -22,7 +22,7 @@ class Django(Framework):
     client_class = "RequestFactory"
 
     def outcome_of(self, result: Any) -> Outcome:
-        return http_outcome(result.status_code, b"".join(vars(result).get("_container", ())))
+        return http_outcome(result.status_code, result, b"".join(vars(result).get("_container", ())))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         twin = copy.copy(client)

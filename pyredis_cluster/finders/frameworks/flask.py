@@ -22,7 +22,7 @@ class Flask(Framework):
 
     def outcome_of(self, result: Any) -> Outcome:
         is_finite = "Content-Length" in result.headers and not result.direct_passthrough
-        return http_outcome(result.status_code, result.get_data() if is_finite else None)
+        return http_outcome(result.status_code, result.headers, result.get_data() if is_finite else None)
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         twin = copy.copy(client)

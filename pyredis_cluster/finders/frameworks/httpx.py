@@ -16,7 +16,7 @@ class Httpx(Framework):
     client_class = "BaseClient"
 
     def outcome_of(self, result: Any) -> Outcome:
-        return http_outcome(result.status_code or 0, vars(result).get("_content"))
+        return http_outcome(result.status_code or 0, result.headers, vars(result).get("_content"))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         twin = copy.copy(client)

@@ -23,7 +23,7 @@ from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import GATE
 from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Call, Run, Sent
-from pyredis_cluster.finders.senders import frames_from
+from pyredis_cluster.finders.senders import Stack, frames_from, stack_awaiting
 from pyredis_cluster.finders.values import Value
 from pyredis_cluster.server import real_time
 
@@ -103,8 +103,15 @@ class Actor:
 
 def _caller() -> Caller:
     """The call site within the scheduled call, which begins at a frame of an actor."""
-    starts = (Actor.run.__code__, Actor.run_in_task.__code__)
-    return caller_among([list(takewhile(lambda x: x.f_code not in starts, frames_from(sys._getframe(2))))])
+
+    def caller_in(stack: Stack) -> Caller:
+        starts = (Actor.run.__code__, Actor.run_in_task.__code__)
+        return caller_among([list(takewhile(lambda frame: frame.f_code not in starts, stack))])
+
+    caller = caller_in(frames_from(sys._getframe(2)))
+    if not caller.source and asyncio._get_running_loop() and (task := asyncio.current_task()):
+        return caller_in(stack_awaiting(task))
+    return caller
 
 
 class Play(NamedTuple):

@@ -74,10 +74,16 @@ def fix_for(race: Race) -> str:
     is_set = is_same_key and write.command in ("set", "setex", "psetex", "hset", "hmset")
     if is_set and (read.reply is None or (read.command.endswith("exists") and not read.reply)):
         command = "HSETNX" if is_hash else "SET NX"
-        fix = f"Use {command} and check its reply if the value is only created once. For a counter, use INCR."
+        fix = f"Use {command} and check its reply if the value is only created once."
+        fix += " For a counter, use INCR." * (b"1" in write.words[0][2:])
     elif is_set and isinstance(read.reply, bytes) and read.reply.lstrip(b"-").isdigit():
         fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}, and check the reply."
-    elif is_same_key and read.command in ("get", "exists") and write.command in ("del", "unlink"):
+    elif (
+        is_same_key
+        and read.reply
+        and read.command in ("get", "exists")
+        and write.command in ("del", "unlink")
+    ):
         fix = "Use GETDEL."
     elif read.command in ("lindex", "lrange") and (write.command in _REMOVING or not is_same_key):
         fix = "Take the element with LPOP or LMOVE."

@@ -6,6 +6,7 @@ import contextlib
 import json
 import math
 import pickletools
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
@@ -13,6 +14,7 @@ from typing import Any, Final
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.values import Composite, Response, Value, value_of
 
+_WORD: Final = re.compile(r"[^\s<>,]+")
 _SPREADS: Final = 20
 _LEAST_MARGIN: Final = 0.5
 """A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
@@ -50,7 +52,7 @@ def _form_of(value: Value) -> object:
 
 
 def _parsed(value: Value) -> Value:
-    """The parts of a response, of JSON or of a pickle, so that a random part does not hide the others."""
+    """The parts of a response, a pickle, JSON or a text, so that a random part does not hide the others."""
     if isinstance(value, Response):
         return value.status, value.body
     with contextlib.suppress(ValueError, RecursionError):
@@ -63,6 +65,10 @@ def _parsed(value: Value) -> Value:
             )
         if isinstance(value, str | bytes):
             return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
+    with contextlib.suppress(UnicodeDecodeError):
+        text = value.decode() if isinstance(value, bytes) else value
+        if isinstance(text, str) and len(words := _WORD.findall(text)) > 1:
+            return tuple(words)
     return value
 
 

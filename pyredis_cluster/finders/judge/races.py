@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import Enum, auto
 from functools import cached_property
+from http import HTTPStatus
 from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.judge.comparison import content_of, is_like, leaves_of
@@ -35,6 +36,8 @@ class Race(NamedTuple):
     second: Sent
     damaged: Sequence[bytes]
     overlap: Overlap
+    is_harmful: bool = True
+    """False if the same requests also occur in code that is correct, such as a cache."""
 
 
 def race_in(overlap: Overlap) -> Race | None:
@@ -58,12 +61,11 @@ class _Analysis:
         """Look for each pattern, if the outcome is not that of a serial order."""
         if not (self._before and self._rest) or self._is_serial():
             return None
-        if (
-            self._stale
-            and (pair := self._stale_write())
-            and not (self._is_cache_fill or self._is_repeated_delete)
-        ):
-            return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap)
+        if self._stale and (pair := self._stale_write()):
+            if self._is_cache_fill and self._is_surely_cache:
+                return None
+            is_harmful = self._has_damage and not (self._is_cache_fill or self._is_repeated_delete)
+            return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap, is_harmful)
         if self._stale and (self._has_crashed(self._call) or self._has_impossible_result):
             return Race(Pattern.TORN_READ, self._stale[-1], self._rest[-1], self._damaged, self._overlap)
         done, left = ([x for x in part if x.effect is Effect.CHANGE] for part in (self._before, self._rest))
@@ -95,11 +97,11 @@ class _Analysis:
         own, *usual = (len(_written_in(run).keys() - self._originals) for run in (self._run, *runs))
         return is_like(own, usual) and all(self._ends_like(runs, key) for key in self._originals)
 
+    def _has_outcomes_of(self, runs: Sequence[Run]) -> bool:
+        return is_like(_outcomes_of(self._run), list(map(_outcomes_of, runs)))
+
     def _is_serial(self) -> bool:
-        return any(
-            is_like(_outcomes_of(self._run), list(map(_outcomes_of, runs))) and self._has_data_of(runs)
-            for runs in self._overlap.serial
-        )
+        return any(self._has_outcomes_of(runs) and self._has_data_of(runs) for runs in self._overlap.serial)
 
     @cached_property
     def _damaged(self) -> list[bytes]:
@@ -161,16 +163,39 @@ class _Analysis:
         writes = [sent for sent in self._run.requests if sent.is_write and not guarded.isdisjoint(sent.keys)]
         hit = self._as_second[0]
         cached = tuple(x.reply for x in hit.requests if x.effect is Effect.READ and states.keys() & x.keys)
-        is_served = any(set(leaves_of(cached)).intersection(leaves_of(hit.result)))
-        return not guarded or (is_served and all(map(_counts_one, writes)))
+        is_served = bool(_contents_of(cached) & _contents_of(hit.result))
+        counts_hits = any(sent.is_write and guarded.intersection(sent.keys) for sent in hit.requests)
+        if is_served or counts_hits:
+            return all(map(_counts_one, writes))
+        return not guarded and is_like(hit.result, [each.result for each in self._as_first])
+
+    @property
+    def _is_surely_cache(self) -> bool:
+        """Two different values may be two payments as well as two renderings of a page."""
+        return self._call.result == self._other.result or all(
+            is_cache(key) for sent in self._stale for key in sent.keys
+        )
 
     @property
     def _is_repeated_delete(self) -> bool:
         """Whether the call has only repeated the other's work without effect, and hands nothing out."""
-        result = self._call.result
-        is_empty = not result.body if isinstance(result, Response) else result is None
+        is_missing = _answer_of(self._as_second[0]) == HTTPStatus.NOT_FOUND
+        is_empty = self._call.result is None or (is_missing and _answer_of(self._call) != HTTPStatus.OK)
         has_changed = any(sent.has_written for sent in self._rest)
         return is_empty and not has_changed and any(map(self._has_data_of, self._overlap.serial))
+
+    @property
+    def _has_damage(self) -> bool:
+        """Whether a write is lost, or a result or a key is wrong by itself, and not only in combination."""
+        serial, read = self._overlap.serial, {key for sent in self._stale for key in sent.keys}
+        for key in self._damaged:
+            state = self._final(self._run, key)
+            is_overwritten = key in read and any(
+                x.effect is Effect.CHANGE and key in x.keys for x in self._rest
+            )
+            if (is_overwritten and state) or not any(self._ends_like(runs, key) for runs in serial):
+                return True
+        return not any(map(self._has_outcomes_of, serial))
 
     def _has_crashed(self, call: Call) -> bool:
         serial = [each for runs in self._overlap.serial for run in runs for each in run.calls]
@@ -207,6 +232,10 @@ def _answer_of(call: Call) -> Value:
     if isinstance(outcome := _outcome_of(call), Response):
         return outcome.status
     return outcome if call.error or outcome is None or type(outcome) is bool else "a value"
+
+
+def _contents_of(value: Value) -> set[Value]:
+    return {leaf for leaf in leaves_of(value) if leaf and leaf is not True}
 
 
 def _is_miss(sent: Sent) -> bool:

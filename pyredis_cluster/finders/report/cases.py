@@ -30,7 +30,7 @@ def case_of(
         known.is_listed(baseline, step, rule, match),
         known.is_excused(baseline, rule, evidence),
     )
-    level = Level.WARNING if is_excused and rule.level is Level.ERROR else rule.level
+    level = Level.WARNING if (is_excused or not match.is_proven) and rule.level is Level.ERROR else rule.level
     fails = level is Level.ERROR or (is_strict and level is Level.WARNING and not is_excused)
     condition = condition_of(run, with_line=place.line != evidence.hit.caller.line)
     return Case(

@@ -23,15 +23,17 @@ def race_text(race: Race) -> str:
     paused, (run, *_), serial = race.overlap
     order, own = [paused, 1 - paused], [*race.first.keys, *race.second.keys]
     keys = sorted(race.damaged, key=lambda key: key not in own)
-    names = [_name_of(call) for call in run.calls]
+    names = [_name_of(call, own) for call in run.calls]
     outcomes = outcomes_of([run, *(serial[first][0] for first in order)], order, keys)
     lines = map("{:12}{}".format, ("this order:", "A, then B:", "B, then A:"), outcomes)
     return "\n".join([*columns_of(run, order, names, {*own, *keys[:1]}), "", *lines])
 
 
-def _name_of(call: Call) -> str:
-    """The outermost function of the project in a call, such as a view."""
-    caller = max((sent.caller for sent in call.requests), key=lambda each: each.line == each.source)
+def _name_of(call: Call, keys: Collection[bytes]) -> str:
+    """The outermost function of the project that uses these keys, such as a view."""
+    caller = max(
+        call.requests, key=lambda x: (bool(x.caller.source), any(key in keys for key in x.keys))
+    ).caller
     return caller.called.partition("::")[2].rpartition("<locals>.")[2] or "call"
 
 
@@ -93,6 +95,8 @@ def _state_text(state: KeyState | None) -> str:
     text = " ".join(
         repr(each)[2:-1] or '""' if isinstance(each, bytes) else reply_text(each) for each in words
     )
+    if state.type == "string" and len(text) > _WIDTH:
+        return f"({state.size} bytes) = {text}"
     return f"= {text}" if state.type == "string" else f"= [{text}]"
 
 

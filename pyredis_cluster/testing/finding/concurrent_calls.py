@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of, with_own_clients
 from pyredis_cluster.finders.inject.stage import Stage
+from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
 from pyredis_cluster.finders.race_search import NOT_SERIAL, find_race
 from pyredis_cluster.finders.record.gates import GATE, gated
@@ -51,7 +52,7 @@ class PairTracer(Tracer):
         self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
         self._searching: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
-        self.overlap: Overlap | None = None
+        self.race: Race | None = None
         self.own_error: Exception | None = None
         self.stopped: BaseException | None = None
         """With `keeps_stack`, an exception from where the paused call was about to go on."""
@@ -130,14 +131,15 @@ class PairTracer(Tracer):
             stage.reset = partial(self._reset_to, start)
             try:
                 usual = {number: call for number, call in enumerate(self._pair) if call is start}
-                self.overlap = await find_race(stage, range(len(starts)), usual)
+                race = await find_race(stage, range(len(starts)), usual)
             except NotReachedError as error:
-                obstacle = error.obstacle
-            if self.overlap is not None:
-                if self._keeps_stack:
-                    self.stopped = await _stop_in(stage, self.overlap)
-                return None
-        return obstacle
+                race, obstacle = None, error.obstacle
+            if race is not None:
+                self.race = race
+                self.stopped = await _stop_in(stage, race.overlap) if self._keeps_stack else None
+                if race.is_harmful:
+                    break
+        return None if self.race else obstacle
 
 
 async def _stop_in(stage: Stage, overlap: Overlap) -> BaseException | None:

@@ -17,7 +17,6 @@ from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.judge.races import race_in
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import (
     Obstacle,
@@ -103,9 +102,9 @@ class SearchRuns:
         def watching(*_: object) -> Iterator[None]:
             with pair.tracing():
                 yield
-            if pair.stopped and (race := pair.overlap and race_in(pair.overlap)):
+            if pair.stopped and pair.race:
                 self._has_debugged = True
-                _debug(item.config, quoted(trial.test.run, race_text(race)), pair.stopped)
+                _debug(item.config, quoted(trial.test.run, race_text(pair.race)), pair.stopped)
 
         duration_s = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching)).run.duration_s
         if pair.own_error is not None:
@@ -113,7 +112,12 @@ class SearchRuns:
         injection = Injection(
             trial.point, None if pair.obstacle else trial.calls[0].requests[0], pair.obstacle
         )
-        return Run(injection=injection, duration_s=duration_s, passwords=passwords, overlap=pair.overlap)
+        return Run(
+            injection=injection,
+            duration_s=duration_s,
+            passwords=passwords,
+            overlap=pair.race.overlap if pair.race else None,
+        )
 
     @contextlib.contextmanager
     def _watching(

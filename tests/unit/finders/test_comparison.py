@@ -22,6 +22,7 @@ class Order:
         ([b"9.9000"] * 2, b"9.9000", b"9.9500"),
         ([b"1798559166", b"1798559168"], b"1798559167", b"0"),
         ([3.001, 3.004], 3.02, 4.002),
+        (["<p>Welcome<i x>", "<p>Welcome<i y>"], "<p>Welcome<i z>", "<p>Invalid<i z>"),
         (["f3a", "b7c"], "123", None),
         ([b'{"id": "x", "n": 2}', b'{"id": "y", "n": 2}'], b'{"n": 2, "id": "z"}', b'{"id": "z", "n": 1}'),
         ([pickle.dumps((x, 2)) for x in ("a", "bb")], pickle.dumps(("ccc", 2)), pickle.dumps(("a", 1))),

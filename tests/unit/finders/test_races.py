@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 KINDS = "--redis-fault-kinds=concurrent_call,app_crash"
 APP = """
 async def buy(r):
-    left = int(await r.get("stock"))
+    left = int(await asyncio.wait_for(r.get("stock"), 60))
     await r.set("stock", left - 1)
 async def buy_fixed(r):
     await r.decr("stock")
@@ -42,9 +42,9 @@ async def save_fixed(r):
     await r.rename("{user}new", "user")
 
 async def cached(r):
-    if not (page := await r.get("page")):
+    if not (page := await r.get("cache")):
         await r.incr("misses")
-        await r.set("page", page := b"html at %f" % time.time(), ex=60)
+        await r.set("cache", page := b"html at %f" % time.time(), ex=60)
     return page
 """
 SUITE = """
@@ -63,7 +63,7 @@ def test_it(SERVERS, name):
 
 
 def blocking(code):
-    return re.sub(r"async |await |\.asyncio|asyncio\.run", "", code)
+    return re.sub(r"async |await |\.asyncio|asyncio\.(run|wait_for)|(?<=\)), 60", "", code)
 
 
 @pytest.mark.parametrize("form", [blocking, str])
@@ -198,11 +198,11 @@ def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
 
 
 def test_each_kind_gets_a_share_of_the_budget_and_the_rest_is_named(search):
-    kinds = "--redis-fault-kinds=lost_request,restart,concurrent_call"
+    kinds = "--redis-fault-kinds=lost_request,lost_reply,concurrent_call"
     report = search("def test_it(plain): app.view(plain)", kinds, "--redis-fault-budget=3", app=COUNT)
     assert report["rules"] == ["race_condition"]
     assert sorted((each["kind"], each["reason"]) for each in report["unchecked"]) == [
-        (kind, "beyond the budget") for kind in ("lost_request", "restart")
+        (kind, "beyond the budget") for kind in ("lost_reply", "lost_request")
     ]
 
 
@@ -214,6 +214,9 @@ def finish(r): r.smove("todo", "done", 1)
 def state(r): return "done" if r.scard("done") else "todo" if r.scard("todo") else "unknown"
 def default(r, value): return r.get("a") or (r.set("a", value) and value)
 def pay(r): r.get("paid") or (r.decrby("balance", 10), r.set("paid", 1, ex=60))
+def hold(r): return {"ok": not r.get("seat") and r.set("seat", 1, ex=60)}
+def render(r): return r.get("a") or (r.set("a", new := b"%d" % next(IDS), ex=60) and new)
+IDS = itertools.count(1)
 def remove(r):
     if not r.exists("todo"): raise LookupError
     r.delete("todo")
@@ -228,13 +231,16 @@ def remove(r):
         ("state(r); app.finish(r)", ["state"]),
         ("default(r, b'x'); app.default(r, b'y')", ["default"]),
         ("pay(r)", ["pay"]),
-        ("remove(r)", []),
+        ("hold(r)", ["hold"]),
+        ("render(r)", ["render?"]),
+        ("remove(r)", ["remove?"]),
     ],
 )
 def test_which_pairs_are_races(search, calls, blamed):
     suite = f"def test_it(plain): (r := plain).sadd('todo', 1); app.{calls}"
     report = search(suite, "--redis-fault-kinds=concurrent_call", app=PAIRS)
-    assert ([each["function"] for each in report["findings"]], bool(report["tried"])) == (blamed, True)
+    found = [each["function"] + "?" * (each["level"] == "warning") for each in report["findings"]]
+    assert (found, bool(report["tried"])) == (blamed, True)
 
 
 @pytest.mark.parametrize(

@@ -30,7 +30,13 @@ def race_condition(evidence: Evidence) -> Match | bool:
     """Two overlapping calls produce a result that is impossible when they run one after the other."""
     if (race := evidence.run.overlap and race_in(evidence.run.overlap)) is None:
         return False
-    return Match("{}", (race,), common_place(race.first.caller, race.second.caller), advice=fix_for(race))
+    return Match(
+        "{}",
+        (race,),
+        common_place(race.first.caller, race.second.caller),
+        advice=fix_for(race),
+        is_proven=race.is_harmful,
+    )
 
 
 @rule(Level.ERROR, "a crash loses data", "Do both writes in one MULTI or script.", "wrong_result")

@@ -40,6 +40,8 @@ class Match(NamedTuple):
     advice: str = ""
     failure: Failure | None = None
     """The failure to show, if that is not the run's own."""
+    is_proven: bool = True
+    """False if the code may be meant to behave so. An error is then only a warning."""
 
 
 Check = Callable[[Evidence], Match | bool]
