@@ -42,6 +42,8 @@ class Caller(NamedTuple):
     """Whether `source` is in a file of the suite. An application that a fixture starts is not."""
     path: Sequence[tuple[str, str]] = ()
     """The lines and functions of the application from the test down to `source`."""
+    in_packages: Sequence[tuple[str, str]] = ()
+    """Those of installed packages from there down to the client."""
     wrapper: str = ""
     """The project's function that wraps all commands, such as an `execute_command`, if there is one."""
     client: str = ""
@@ -86,17 +88,6 @@ def caller_among(stacks: Iterable[Stack]) -> Caller:
     return callers[0] if len({each.source for each in callers}) == 1 else UNKNOWN
 
 
-def common_place(first: Caller, second: Caller) -> Place | None:
-    """The innermost function that contains two call sites, at the line that leads to the first."""
-    place = first.place
-    for (line, function), (other_line, other) in zip(first.path, second.path, strict=False):
-        if function == other:
-            place = Place(line, function)
-        if line != other_line:
-            break
-    return place
-
-
 def _caller_in(stack: Stack) -> Caller:
     frames, with_wrappers = _own_frames(_outside_wrappers(stack)), _own_frames(stack)
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
@@ -120,6 +111,7 @@ def _caller_in(stack: Stack) -> Caller:
         test,
         _is_in_tests(source),
         tuple(map(Place.of, _path_to(source, frames))),
+        tuple(map(Place.of, reversed(frames[: frames.index(source)]))),
         PROJECT.function_of(wrappers[0]) if wrappers else "",
         *_settings_in(stack),
     )

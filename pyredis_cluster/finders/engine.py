@@ -86,12 +86,16 @@ class Engine(ABC, Generic[_S]):
         """Try steps until none is left, and call `advance` after each. Several calls may run at once."""
         for step in self._waiting:
             if obstacle := await self._obstacle_for(step, execute):
-                self.tally.left_out[obstacle.reason] += 1
-                self.tally.skip(step.functions, step.point.fault.kind, obstacle)
+                self.leave_out(step, obstacle)
             else:
                 self._budget -= step.needs_run
                 await self._try(step, execute)
             advance()
+
+    def leave_out(self, step: Step, obstacle: Obstacle) -> None:
+        """Count a step that is not tried."""
+        self.tally.left_out[obstacle.reason] += 1
+        self.tally.skip(step.functions, step.point.fault.kind, obstacle)
 
     async def _obstacle_for(self, step: Step, execute: Execute) -> Obstacle | None:
         obstacle = None

@@ -17,8 +17,14 @@ class Trait(Flag):
     """The strict mode tries it if the user names no kinds. Tests that survive these must stay green."""
     OPT_IN = auto()
     """The search tries it only on request, because most applications accept the risk."""
+    OF_SEARCH = auto()
+    """The strict mode does not have it."""
     OF_CALL = auto()
-    """It happens to a call of the application, not to the servers. Only the search has it."""
+    """It happens to a call of the application, not to the servers."""
+    DERIVED = auto()
+    """It needs no run, because its effect can be read from the normal run."""
+    REFUSES = auto()
+    """The servers refuse requests until the client reacts, and so can tell whether it does."""
     OF_NODES = auto()
     """It stops a node or changes its role, replication or slots, and so clashes with a test's own faults."""
     ANY_TIME = auto()
@@ -58,6 +64,7 @@ IDEMPOTENT: Final = "Make the write idempotent, for example with an id for each 
 BROKEN: Final = "Let the connection error reach the caller, or retry until the work is done."
 _NEW_PRIMARY: Final = "Ask for the primary again after an error."
 _REDIRECT: Final = "Declare all keys of a script. Send ASKING after ASK, and retry after TRYAGAIN."
+_DERIVED: Final = Trait.OF_SEARCH | Trait.OF_CALL | Trait.DERIVED
 _DOWN: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
 
 
@@ -104,6 +111,12 @@ class Fault(Enum):
         "Read your own writes from the primary.",
         Need("a client that reads its writes from a replica"),
     )
+    SCRIPT_FLUSH = (
+        "the server loses its scripts just before {} as in a restart or failover",
+        Trait.OF_SEARCH | Trait.REFUSES,
+        "After NOSCRIPT, load the script again or send it with EVAL.",
+        Need("a request with EVALSHA"),
+    )
     RESTART = "the server restarts {when} {}", _DOWN, BROKEN
     OUTAGE = (
         "an outage begins {when} {}",
@@ -129,7 +142,7 @@ class Fault(Enum):
     )
     READONLY = (
         "the endpoint moves just before {} and the connection stays on the old primary",
-        Trait.OF_NODES,
+        Trait.OF_NODES | Trait.REFUSES,
         "Close the connection after READONLY, and try again.",
         _ENDPOINT,
     )
@@ -153,11 +166,12 @@ class Fault(Enum):
     )
     CONCURRENT_CALL = (
         "the call that begins with {} overlaps with another call",
-        Trait.OF_CALL,
+        Trait.OF_SEARCH | Trait.OF_CALL,
         "",
         Need("a pytest test with a call that reads a key and then sends another request"),
     )
-    APP_CRASH = "the application dies just before {}", Trait.OF_CALL, "", Need("a call with two writes")
+    APP_CRASH = "the application dies just before {}", _DERIVED, "", Need("a call with two writes")
+    NO_FAULT = "{} runs without any fault", _DERIVED, "", Need("a SET of a key with a TTL")
 
     def __init__(self, text: str, traits: Trait, advice: str, need: Need | None = None) -> None:
         self.text, self.advice, self.need, self._traits = text, advice, need, traits
@@ -185,8 +199,8 @@ def kinds_with(trait: Trait) -> tuple[str, ...]:
 
 
 KINDS: Final = kinds_with(Trait.DEFAULT)
-CALL_KINDS: Final = kinds_with(Trait.OF_CALL)
-ALL_KINDS: Final = tuple(kind for kind in kinds_with(Trait.NONE) if kind not in CALL_KINDS)
+SEARCH_KINDS: Final = kinds_with(Trait.OF_SEARCH)
+ALL_KINDS: Final = tuple(kind for kind in kinds_with(Trait.NONE) if kind not in SEARCH_KINDS)
 """All kinds of the strict mode."""
 
 
@@ -199,7 +213,7 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     """Validate the names of faults. No names means `KINDS`. Raises ValueError for an unknown name."""
     kinds = tuple(kinds)
     for kind in kinds:
-        if kind in CALL_KINDS:
+        if kind in SEARCH_KINDS:
             raise ValueError(f"only the bug search has the kind {kind}")
         if kind not in (*ALL_KINDS, "all"):
             raise ValueError(
@@ -210,6 +224,6 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
 
 def search_kinds(names: Sequence[str]) -> tuple[str, ...]:
     """The kinds that these names choose for a search. Raises ValueError for an unknown name."""
-    checked_kinds(name for name in names if name not in CALL_KINDS)
-    every, opt_in = (*ALL_KINDS, *CALL_KINDS), kinds_with(Trait.OPT_IN)
+    checked_kinds(name for name in names if name not in SEARCH_KINDS)
+    every, opt_in = (*ALL_KINDS, *SEARCH_KINDS), kinds_with(Trait.OPT_IN)
     return every if "all" in names else tuple(names or (kind for kind in every if kind not in opt_in))

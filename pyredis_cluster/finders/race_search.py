@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from pyredis_cluster.finders.inject.stage import Play, Stage
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race, race_in
 from pyredis_cluster.finders.plan.pauses import pauses_of
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
@@ -17,7 +18,9 @@ NOT_SERIAL: Final = Obstacle(
 )
 
 
-async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call]) -> Race | None:
+async def find_race(
+    stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call], caches: Caches
+) -> Race | None:
     """Pause each of the `pausable` calls wherever the other can matter. Raises NotReachedError.
 
     `usual` has the records of those calls that the test has made on the stage's data.
@@ -36,12 +39,12 @@ async def find_race(stage: Stage, pausable: Sequence[int], usual: Mapping[int, C
         for _ in range(2):
             async with stage.played([paused] * pause + [1 - paused]) as play:
                 runs.append(play.run)
-            if play.is_stuck or (len(serial[0]) > 1 and not race_in(Overlap(paused, runs, serial))):
+            if play.is_stuck or (len(serial[0]) > 1 and not race_in(Overlap(paused, runs, serial), caches)):
                 return None
             await run_serially()
-            if not race_in(Overlap(paused, runs, serial)):
+            if not race_in(Overlap(paused, runs, serial), caches):
                 return None
-        return race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))))
+        return race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))), caches)
 
     await run_serially()
     doubtful = None

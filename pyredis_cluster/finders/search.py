@@ -8,13 +8,28 @@ from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, Trial
-from pyredis_cluster.finders.faults import CALL_KINDS, Fault, Trait
+from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.lost_data import crash_at
-from pyredis_cluster.finders.judge.rules import RULES, defects, judge
-from pyredis_cluster.finders.plan.calls import crash_steps, pair_step, race_steps, unpairable, worth_tracing
+from pyredis_cluster.finders.judge.lost_data import derived_at
+from pyredis_cluster.finders.judge.rules import RULES, judge, recovery
+from pyredis_cluster.finders.plan.calls import (
+    crash_steps,
+    overwrite_steps,
+    pair_step,
+    race_steps,
+    unpairable,
+    worth_tracing,
+)
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.plan.order import application_requests, in_shares, plan_of, steps_of, variant_of
+from pyredis_cluster.finders.plan.order import (
+    application_requests,
+    for_command,
+    in_shares,
+    plan_of,
+    steps_of,
+    variant_of,
+)
 from pyredis_cluster.finders.plan.steps import Step, Test, function_of
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_of
 from pyredis_cluster.finders.points import (
@@ -23,6 +38,7 @@ from pyredis_cluster.finders.points import (
 )
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.cases import case_of
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.texts import (
     quoted,
@@ -33,7 +49,15 @@ _SETTLED: Final = Obstacle("because they repeat a settled case")
 _PLAIN_TEST: Final = "Add a test that leaves the servers alone."
 _OWN_FAULTS: Final = Obstacle("because their test injects its own faults", _PLAIN_TEST)
 _NODE_IS_DOWN: Final = Obstacle("the test controls a node that is down", _PLAIN_TEST)
+_ONLY_WARNINGS: Final = Obstacle("because they could only give warnings", "Set a fault budget to try them.")
 _SPOILED: Final = "Most tests fail when they are repeated. Does one of them leave state behind?"
+
+
+def strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
+    """The option that makes warnings fail the run; empty if none does."""
+    if fail_on is not None:
+        return f"{prefix}fail-on=warning" * (fail_on == "warning")
+    return f"{prefix}fault-at" if replayed else f"{prefix}fault-kinds" * bool(kinds)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +67,11 @@ class Request:
     choice: Choice
     baseline: Baseline
     only: Point | None = None
-    fails_on_warnings: bool = False
+    strict_option: str = ""
+    """The option because of which warnings fail the run, if they do."""
+    caches: Caches = Caches()  # noqa: RUF009 - a tuple
+    has_budget: bool = False
+    """Whether the user has set a number of runs, which lifts the other limits."""
 
     def stretched(self, limit_s: float) -> float:
         """The time for the search. A baseline must cover what a later run reaches on a faster machine."""
@@ -57,7 +85,7 @@ class Search(Engine[Case]):
         self, tests: Sequence[Test], request: Request, time: TimeBudget, *, traces: bool = True
     ) -> None:
         self._request, self._time = request, time
-        self._tests = tests
+        self._tests, self._traces = tests, traces
         choice, only = request.choice, request.only
         steps = [step for test in tests for step in steps_of(test, choice.kinds if only is None else ())]
         plan = plan_of(steps, choice.seed)
@@ -73,11 +101,16 @@ class Search(Engine[Case]):
         self._settled: set[object] = set()
         """The variants whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
+        self._comments = IgnoreComments(self.results.wrong_comments)
+        paths = (sent.caller.path for test in tests for sent in test.run.requests)
+        self._comments.rules_at({line for path in paths for line, _ in path})  # to report wrong ones
 
     async def complete_plan(self, execute: Execute) -> None:
-        """Add the steps of `CALL_KINDS`, which need the normal runs. Await this before `work`."""
+        """Add the steps that concern calls, which need the normal runs. Await this before `work`."""
         only, results = self._request.only, self.results
-        kinds = set(CALL_KINDS).intersection([only.fault.kind] if only else self._request.choice.kinds)
+        kinds = set(kinds_with(Trait.OF_CALL)).intersection(
+            [only.fault.kind] if only else self._request.choice.kinds
+        )
         for test in (self._tests if only else worth_tracing(self._tests)) if kinds else ():
             if test not in self._normal and self._time.has_half_left:
                 self._normal[test] = await self.control(test, execute)
@@ -89,18 +122,32 @@ class Search(Engine[Case]):
             steps = list(_steps_at(only, runs if kinds else [(test, test.run) for test in self._tests]))
         else:
             steps = [
-                step for step in (*crash_steps(runs), *race_steps(runs)) if step.point.fault.kind in kinds
+                step
+                for step in (*overwrite_steps(runs), *crash_steps(runs), *race_steps(runs))
+                if step.point.fault.kind in kinds
             ]
             for step, obstacle in (each for test, run in runs for each in unpairable(test, run)):
-                if step.point.fault.kind in kinds and step.test.name:
+                if step.point.fault.kind in kinds and self._traces:
                     results.skip(step.functions, step.point.fault.kind, obstacle)
         self.plan[:] = in_shares(self.plan + steps)
         results.points = len(self.plan)
         results.possible += sorted({step.point.fault.kind for step in steps})
+        if not self._traces and any(step.needs_run for step in self.plan):
+            await self._plan_for_command(execute)
+
+    async def _plan_for_command(self, execute: Execute) -> None:
+        """Warnings are not confirmed, so one control run must show that the command can be repeated."""
+        await self.control(self._tests[0], execute)
+        self.plan[:], rest = for_command(self.plan)
+        if self._request.strict_option or self._request.has_budget:
+            self.plan += rest
+        else:
+            for step in rest:
+                self.leave_out(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
         if not step.needs_run:
-            return crash_at(step.point, self._normal[step.test]).run
+            return derived_at(step.point, self._normal[step.test]).run
         run = await super().run(step, execute)
         if (
             run.failure
@@ -119,7 +166,7 @@ class Search(Engine[Case]):
 
     def claim_of(self, suspect: Case) -> object:
         # With a baseline, any new entry fails the run, and so must be certain.
-        return suspect.group, suspect.fails, bool(self._request.baseline.path) and suspect.entries[0]
+        return suspect.group, suspect.level, bool(self._request.baseline.path) and suspect.entries[0]
 
     async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
         if variant_of(step) in self._settled and self._request.only is None:
@@ -137,7 +184,7 @@ class Search(Engine[Case]):
             self.results.unrepeatable.append(
                 f"{test.name or 'the command'}: {quoted(run, run.failure.headline)}"
             )
-            is_most = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
+            is_most = len(self.unrepeatable) > min(max(len(self._normal) / 2, 2), len(self._tests) - 1)
             if is_most and _SPOILED not in self.results.errors:
                 self.results.errors.append(_SPOILED)
         return run
@@ -156,7 +203,14 @@ class Search(Engine[Case]):
             for fault in _equivalent_faults(evidence):
                 self._settled.add(variant_of(step._replace(point=step.point._replace(fault=fault))))
         if matches := judge(evidence):
-            return case_of(step, evidence, matches, request.baseline, is_strict=request.fails_on_warnings)
+            return case_of(
+                step,
+                evidence,
+                matches,
+                request.baseline,
+                self._comments,
+                is_strict=bool(request.strict_option),
+            )
         return None
 
     async def shows_again(self, suspect: Case, step: Step, run: Run, execute: Execute) -> bool:
@@ -165,8 +219,8 @@ class Search(Engine[Case]):
     async def _evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
         """The evidence of a run, with any further runs that its verdict needs."""
         if not step.needs_run:
-            return crash_at(step.point, self._normal[step.test])
-        evidence = Evidence(self._normal[step.test], run)
+            return replace(derived_at(step.point, self._normal[step.test]), caches=self._request.caches)
+        evidence = Evidence(self._normal[step.test], run, caches=self._request.caches)
         returned = [each.call for each in run.breaks if not (each.call.error or each.call.returns_error)]
         if run.failure is not None and any(map(evidence.has_other_result, returned)):
             evidence = replace(
@@ -183,9 +237,9 @@ class Search(Engine[Case]):
         """The follow-up run that a verdict needs, after a value that identifies its question."""
         test, point = step.test, step.point
         trial = Trial(test, point, self.limit_s(test, step), is_follow_up=True)
-        if defects.no_recovery.match(evidence):
+        if recovery.no_recovery.match(evidence):
             return test, trial._replace(point=None)
-        if match := defects.dead_listener.match(evidence):
+        if match := recovery.dead_listener.match(evidence):
             return (test, point.fault, match.place), trial
         if point.fault is Fault.REORDERED and evidence.failure and evidence.hit.command.endswith("scan"):
             return (test, point), trial

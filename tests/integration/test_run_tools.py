@@ -113,7 +113,7 @@ sys.exit(0 if n == ':1' else time.strftime(f"%Y-%m-%dT%H:%M:%S.123Z b is {n}"))
     assert run_with(tmp_path, "ask('RPUSH jobs 1')" + program, *options)[0] == 1
 
 
-def test_the_search_lists_connection_errors_last_and_in_brief(tmp_path):
+def test_the_search_has_one_warning_for_each_kind_of_fault(tmp_path):
     program = """
 stream = socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])).makefile("rwb", 0)
 def send(line):
@@ -128,11 +128,13 @@ assert send(b"EXISTS a") == b":1\\r\\n", "a is gone"
     options = ("--standalone", "--find-bugs", "--fault-kinds", "lost_request,restart,expiry")
     code, text = run_with(tmp_path, program, *options, "--fault-jobs", "2")
     assert code == 1
-    assert re.search(r"the command fails at EXISTS a\n(.+\n)+ +AssertionError: a is gone\n", text)
-    assert re.search(r"when: +the server restarts just after(.+\n)+ +fix: +The server was back", text)
+    assert re.search(
+        r"the command fails with expiry\n +at: +EXISTS a\n(.+\n)+ +AssertionError: a is gone\n", text
+    )
+    assert re.search(r"example: when the server restarts just after(.+\n)+ +fix: +The server was back", text)
     assert re.findall(r"^(\w+ \w+): ", text, re.M)[:3] == [
-        *["error command_failed"] * 2,
         "warning uncaught_disconnect",
+        *["warning command_failed"] * 2,
     ]
 
 
@@ -264,4 +266,4 @@ with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"
         sock.recv(99)
 """
     code, text = run_with(tmp_path, program, "--standalone", "--find-bugs", "--fault-kinds", "app_crash")
-    assert (code, "job of delayed is lost" in text, "1 error and 0 warnings" in text) == (1, True, True)
+    assert (code, "job of delayed is lost" in text, "0 errors and 1 warning" in text) == (1, True, True)

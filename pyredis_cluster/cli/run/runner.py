@@ -30,6 +30,7 @@ from pyredis_cluster.finders.record.failures import (
 )
 from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
 from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.values import ErrorReply
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.errors import CommandError
 
@@ -109,7 +110,8 @@ class Runner:
         if exit_code:
             uncaught = _TIMESTAMP.sub("", last_error(output.lines)).rstrip()
             unusual = [line for line in output.lines if without_varying(line).strip() not in (usual or ())]
-            named = uncaught or _TIMESTAMP.sub("", last_exception(unusual)).rstrip()
+            codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
+            named = uncaught or _TIMESTAMP.sub("", last_exception(unusual, codes)).rstrip()
             if named and (usual is not None or named not in lines):  # A report may cut out the middle.
                 lines = [*(line for line in lines if line != named), named]
             text = "\n".join([*lines, f"(exit code {exit_code})"])

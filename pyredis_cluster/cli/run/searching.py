@@ -28,7 +28,6 @@ class BugSearch:
     runner: Runner
     request: Request
     json_path: Path | None
-    has_time_limit: bool
 
     async def run(self, suite: Suite) -> int:
         """Run the command undisturbed, and search. Returns the exit code. Raises UpError."""
@@ -43,7 +42,7 @@ class BugSearch:
             )
             return exit_code
         test, usual = Test("", first), output.steady_lines
-        limit_s = max(_LEAST_LIMIT_S, 50 * test.run.duration_s) if self.has_time_limit else math.inf
+        limit_s = math.inf if self.request.has_budget else max(_LEAST_LIMIT_S, 50 * test.run.duration_s)
         search = Search(
             [test],
             self.request,
@@ -63,7 +62,7 @@ class BugSearch:
             if not search.results.tried:  # There is nothing to report, as when further nodes do not start.
                 raise
             search.results.abort(error)
-        report = Report(search.results, _replay, for_run=True)
+        report = Report(search.results, _replay, for_run=True, strict_option=self.request.strict_option)
         report.save(self.json_path, self.request.baseline)
         complain(f"\n{report}")
         return -suite.command.interrupted_by or int(bool(report.failures))

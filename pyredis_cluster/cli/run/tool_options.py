@@ -59,6 +59,12 @@ _OPTIONS: Final = (
         " warning with --fault-kinds]",
     ),
     click.option(
+        "--cache-keys",
+        multiple=True,
+        metavar="PATTERN",
+        help="Tell --find-bugs that keys like `page:*` are caches, which may lose data. Can be repeated.",
+    ),
+    click.option(
         "--baseline",
         type=click.Path(dir_okay=False, path_type=Path),
         metavar="FILE",
@@ -82,9 +88,8 @@ _OPTIONS: Final = (
         help="Faults to inject. With --faults, the default is lost_request, lost_reply, lost_write, kill,"
         " failover, reshard and stale_read. The other kinds are restart, outage, dead, frozen,"
         " black_hole, late_reply, readonly, expiry, race and reordered; docs/reference/fault-runs.md"
-        " describes them. Pass `all` to select every kind. One more fault, app_crash, is available only"
-        " with --find-bugs. With --find-bugs, the default is all faults except lost_write and"
-        " stale_read.",
+        " describes them. Pass `all` to select every kind. --find-bugs also has script_flush,"
+        " app_crash and no_fault. Its default is all kinds except lost_write and stale_read.",
     ),
     click.option(
         "--fault-budget",
@@ -162,8 +167,9 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     if values["find_bugs"] and values["faults"]:
         raise click.UsageError("--find-bugs cannot be used with --faults.")
     is_replay = values["fault_at"] is not None
-    if values["fail_on"] and not (values["find_bugs"] or is_replay):
-        raise click.UsageError("--fail-on needs --find-bugs.")
+    for name in ("fail_on", "cache_keys"):
+        if values[name] and not (values["find_bugs"] or is_replay):
+            raise click.UsageError(f"--{name.replace('_', '-')} needs --find-bugs.")
     if (values["baseline"] or values["baseline_update"]) and not (checks or values["find_bugs"] or is_replay):
         raise click.UsageError("A baseline needs --find-bugs, --cluster-check or --check-for.")
     if (checks or injects) and values["processes"]:
@@ -205,9 +211,10 @@ def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
     from pyredis_cluster.cli.run.searching import BugSearch
     from pyredis_cluster.cli.up.report import complain
     from pyredis_cluster.finders.faults import Trait, search_kinds, split_kinds
+    from pyredis_cluster.finders.judge.caches import Caches
     from pyredis_cluster.finders.plan.choice import Choice
     from pyredis_cluster.finders.points import parse_point
-    from pyredis_cluster.finders.search import Request
+    from pyredis_cluster.finders.search import Request, strict_option
 
     given = {
         "budget": values["fault_budget"],
@@ -230,9 +237,9 @@ def _injecting(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
         json_path = None
     if values["find_bugs"]:
         choice.kinds = search_kinds(kinds)
-        level = values["fail_on"] or ("warning" if values["fault_kinds"] or point else "error")
-        request = Request(choice, _baseline(values), point, level == "warning")
-        return BugSearch(runner, request, json_path, not values["fault_budget"]).run
+        strict, caches = strict_option("--", values["fail_on"], kinds, point), Caches(values["cache_keys"])
+        request = Request(choice, _baseline(values), point, strict, caches, bool(values["fault_budget"]))
+        return BugSearch(runner, request, json_path).run
     if point is None:
         return partial(run_with_faults, runner, choice, json_path)
     if point.fault.has(Trait.OF_CALL):

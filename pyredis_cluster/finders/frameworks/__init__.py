@@ -16,6 +16,7 @@ from pyredis_cluster.finders.values import value_of
 
 _ALL: Final = (Aiohttp(), Celery(), Click(), Django(), Flask(), Httpx())
 TRANSPARENT: Final = frozenset(name for each in _ALL for name in each.transparent)
+DISPATCHERS: Final = tuple(name for each in _ALL for name in each.dispatchers)
 
 
 def in_use() -> list[Framework]:

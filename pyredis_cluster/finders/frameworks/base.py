@@ -21,6 +21,8 @@ class Framework:
     client_class = ""
     transparent: tuple[str, ...] = ()
     """The functions that only pass a call on, and cannot be repeated."""
+    dispatchers: tuple[str, ...] = ()
+    """The functions that call hooks before and after a view, and are not to blame for what these do."""
 
     def defines(self, instance: object, name: str) -> bool:
         """Whether an object is an instance of the framework's class with this name."""
@@ -34,6 +36,9 @@ class Framework:
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         """Copy an instance of `client_class`. With `blocks_loop`, the application blocks its event loop."""
         raise NotImplementedError
+
+    def clean_up(self) -> None:
+        """Reset global state that a run with a fault may have left behind."""
 
     @contextlib.contextmanager
     def overlapping(self) -> Iterator[ThreadSetUp]:

@@ -1,4 +1,4 @@
-"""Celery's eager tasks."""
+"""Celery's eager tasks, and its `celery_worker` fixture."""
 
 from __future__ import annotations
 
@@ -21,6 +21,11 @@ class Celery(Framework):
     def outcome_of(self, result: Any) -> Outcome:
         value = result.result
         return (None, value) if isinstance(value, BaseException) else (value_of(value), None)
+
+    def clean_up(self) -> None:
+        """If a worker does not stop in time, its fixture leaves a flag set that stops all later workers."""
+        if state := sys.modules.get("celery.worker.state"):
+            vars(state).update(should_stop=None, should_terminate=None)
 
     @contextlib.contextmanager
     def overlapping(self) -> Iterator[ThreadSetUp]:

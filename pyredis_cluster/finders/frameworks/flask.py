@@ -19,6 +19,7 @@ class Flask(Framework):
     packages = ("werkzeug",)
     result_class = "Response"
     client_class = "Client"
+    dispatchers = ("Flask.wsgi_app", "Flask.full_dispatch_request")
 
     def outcome_of(self, result: Any) -> Outcome:
         is_finite = "Content-Length" in result.headers and not result.direct_passthrough

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.finders.callers import is_application
@@ -230,6 +231,9 @@ class ActiveFault:
     async def _expiry(self) -> None:
         if (expiry_ms := self._arrival.expiry_ms) is not None:  # Else it has just expired by itself.
             self._shard.expire_until(expiry_ms)
+
+    async def _script_flush(self) -> None:
+        apply_unchecked(self._shard.node.server, [[b"SCRIPT", b"FLUSH"]])
 
     async def _reordered(self) -> None:
         with reordering(self._session.server.table, self._arrival.keys, repeats=self._scans_repeat):

@@ -72,6 +72,8 @@ class Shard:
             yield Fault.READONLY
         if not arrival.is_queued:
             yield from (Fault.LATE_REPLY, Fault.RACE)
+            if arrival.entry.command.name.startswith("evalsha"):
+                yield Fault.SCRIPT_FLUSH
             if arrival.expiry_ms is not None and not self.node.is_replica:
                 yield Fault.EXPIRY
 

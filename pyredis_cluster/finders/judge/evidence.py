@@ -8,13 +8,13 @@ from functools import cached_property
 from typing import Final
 
 from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import is_like
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.failures import (
     Failure,
     Verdict,
 )
-from pyredis_cluster.finders.record.key_states import is_cache
 from pyredis_cluster.finders.record.runs import Break, Call, Listener, Run, Sent
 
 POPS: Final = ("pop", "popmin", "popmax")
@@ -32,6 +32,7 @@ class Evidence:
     follow_up: Run | None = None
     repetition: Run = Run()  # noqa: RUF009 - immutable
     """A later normal run, which shows what varies."""
+    caches: Caches = Caches()  # noqa: RUF009
 
     @property
     def fault(self) -> Fault:
@@ -74,6 +75,16 @@ class Evidence:
     def normal_call(self) -> Call:
         """The same call in the normal run."""
         return (self.knows_calls and self.twin and self.normal.call_of(self.twin)) or self.normal.whole
+
+    @property
+    def is_traced(self) -> bool:
+        """Whether the calls are real. For a crash in another process, nearby requests stand in for one."""
+        return self.normal_call.place is not None
+
+    @property
+    def later(self) -> Sequence[Sent]:
+        """The requests from the fault on."""
+        return [sent for sent in self.run.requests if sent.number >= self.hit.number]
 
     @property
     def operation(self) -> Call | None:
@@ -163,7 +174,7 @@ class Evidence:
             is_unrelated = "AssertionError" in call.error.classes
             return not (is_unrelated or (call.is_root and (call.is_detached or is_listener)))
         # For a worker, False only says that it has done no job. So it does after an error of another meaning.
-        is_ambiguous = takes or "WatchError" in broken.error.classes
+        is_ambiguous = call.result is None or takes or "WatchError" in broken.error.classes
         return not is_ambiguous and self.has_other_result(call)
 
     def has_other_result(self, call: Call) -> bool:
@@ -213,7 +224,7 @@ def is_resent(run: Run, normal: Run) -> bool:
     return len(now) > len(usual) or now[:1] == [0] != usual[:1]
 
 
-def lasting_writes(call: Call) -> list[Sent]:
+def lasting_writes(call: Call, caches: Caches) -> list[Sent]:
     """The requests of a call that publish a message, or change data which is not just a cache."""
     before, after = call.before, call.after
     missed = {key for sent in call.requests if sent.command in ("get", "mget") for key in sent.keys}
@@ -221,12 +232,18 @@ def lasting_writes(call: Call) -> list[Sent]:
         key
         for key in after
         if (state := after[key] or before[key]) is not None
-        and not is_cache(key, state)
+        and not caches.include(key, state)
         and not (key in missed and before[key] is None)
     }
     return [
         sent
         for sent in call.requests
         if sent.command.endswith("publish")
-        or (sent.has_written and (not lasting.isdisjoint(sent.after) or sent.command.endswith(_QUEUE)))
+        or (
+            sent.has_written
+            and (
+                not lasting.isdisjoint(sent.after)
+                or (sent.command.endswith(_QUEUE) and not all(map(caches.declare, sent.keys)))
+            )
+        )
     ]

@@ -7,11 +7,13 @@ from dataclasses import replace
 from difflib import SequenceMatcher
 from typing import Final
 
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.points import (
     Point,
 )
-from pyredis_cluster.finders.record.key_states import KeyState, is_cache
+from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
 
 _NEAR: Final = 3
@@ -22,10 +24,12 @@ _LEAST_PART: Final = 8
 """An element of this length is also recognized within a longer one, as an id is within a message."""
 
 
-def crash_at(point: Point, normal: Run) -> Evidence:
-    """The run that ends just before the request of `point`. Nothing runs, since the requests are known."""
+def derived_at(point: Point, normal: Run) -> Evidence:
+    """The evidence for a point that needs no run. A crash ends the call just before the request."""
     twin = normal.request_at(point)
     assert twin is not None
+    if point.fault is Fault.NO_FAULT:
+        return Evidence(normal, replace(normal, injection=Injection(point, twin), breaks=()))
     if (call := normal.call_of(twin)) is None:
         own = [each for each in normal.requests[: twin.number] if each.connection == twin.connection]
         normal = replace(normal, calls=(call := Call(tuple(own[-_NEAR - 1 :])),))
@@ -36,7 +40,9 @@ def crash_at(point: Point, normal: Run) -> Evidence:
     )
 
 
-def losses(done: Call, whole: Call, *, knows_call: bool) -> Iterator[tuple[Sent, Sent, bytes, bytes]]:
+def losses(
+    done: Call, whole: Call, caches: Caches, *, knows_call: bool
+) -> Iterator[tuple[Sent, Sent, bytes, bytes]]:
     """Find data that exists before and after the `whole` call, but nowhere after the part that is `done`.
 
     Yields the request that removes it, the one that stores it again, its key, and the element or else b"".
@@ -49,7 +55,7 @@ def losses(done: Call, whole: Call, *, knows_call: bool) -> Iterator[tuple[Sent,
         return  # The data may be in there.
     present = set().union(*map(_elements, between.values()))
     for key, remover in written.items():
-        if (old := before[key]) is None or is_cache(key, old):
+        if (old := before[key]) is None or caches.include(key, old):
             continue
         # Without calls, a deleted and rewritten key is most likely the set-up of a test.
         is_deleted = between[key] is None and remover.command in ("del", "unlink", "getdel", "exec")

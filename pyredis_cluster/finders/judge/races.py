@@ -8,9 +8,10 @@ from functools import cached_property
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import content_of, is_like, leaves_of
 from pyredis_cluster.finders.plan.pauses import differing_reads, subject_of
-from pyredis_cluster.finders.record.key_states import KeyState, is_cache
+from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent
 from pyredis_cluster.finders.values import Composite, Response, Value
 
@@ -40,14 +41,15 @@ class Race(NamedTuple):
     """False if the same requests also occur in code that is correct, such as a cache."""
 
 
-def race_in(overlap: Overlap) -> Race | None:
+def race_in(overlap: Overlap, caches: Caches) -> Race | None:
     """The race that each of the overlapping runs shows, if there is one."""
-    races = [_Analysis(overlap, run).race() for run in overlap.runs]
+    races = [_Analysis(overlap, run, caches).race() for run in overlap.runs]
     return races[0] if all(races) else None
 
 
 class _Analysis:
-    def __init__(self, overlap: Overlap, run: Run) -> None:
+    def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
+        self._caches = caches
         self._overlap, self._run, paused = overlap, run, overlap.paused
         self._call, self._other = run.calls[paused], run.calls[1 - paused]
         self._as_first, self._as_second = (
@@ -62,7 +64,8 @@ class _Analysis:
         if not (self._before and self._rest) or self._is_serial():
             return None
         if self._stale and (pair := self._stale_write()):
-            if self._is_cache_fill and self._is_surely_cache:
+            is_declared = all(map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._damaged]))
+            if is_declared or (self._is_cache_fill and self._is_surely_cache):
                 return None
             is_harmful = self._has_damage and not (self._is_cache_fill or self._is_repeated_delete)
             return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap, is_harmful)
@@ -89,7 +92,7 @@ class _Analysis:
     def _ends_like(self, runs: Sequence[Run], key: bytes) -> bool:
         state, usual = self._final(self._run, key), [self._final(run, key) for run in runs]
         is_refilled = any(_is_miss(sent) and key in sent.keys for sent in runs[0].requests)
-        if state is None and usual[0] is not None and is_cache(key, usual[0]) and is_refilled:
+        if state is None and usual[0] is not None and self._caches.include(key, usual[0]) and is_refilled:
             return True  # A cache may always lack an entry.
         return is_like(content_of(state), list(map(content_of, usual)))
 
@@ -151,7 +154,7 @@ class _Analysis:
         states = {key: self._final(self._run, key) for sent in self._stale for key in sent.keys}
         is_filled = all(
             state
-            and is_cache(key, state)
+            and self._caches.include(key, state)
             and any(self._ends_like(runs, key) for runs in self._overlap.serial)
             for key, state in states.items()
         )
@@ -173,7 +176,7 @@ class _Analysis:
     def _is_surely_cache(self) -> bool:
         """Two different values may be two payments as well as two renderings of a page."""
         return self._call.result == self._other.result or all(
-            is_cache(key) for sent in self._stale for key in sent.keys
+            self._caches.include(key) for sent in self._stale for key in sent.keys
         )
 
     @property

@@ -1,4 +1,4 @@
-"""Finds the points of `concurrent_call` and `app_crash` in the calls of normal runs."""
+"""Finds the points of `concurrent_call`, `app_crash` and `no_fault` in the calls of normal runs."""
 
 from __future__ import annotations
 
@@ -30,15 +30,38 @@ _UNKNOWN: Final = Obstacle(
 
 
 def worth_tracing(tests: Iterable[Test]) -> Iterator[Test]:
-    """The tests with a line that causes several requests, unless shorter tests have enough such lines."""
+    """The tests with a line that causes several requests or may remove a TTL, unless shorter ones do too."""
     seen: Counter[object] = Counter()
     for test in sorted(tests, key=lambda test: len(test.run.requests)):
         requests = application_requests(test.run)
         lines = [list(each) for _, each in groupby(requests, lambda sent: sent.caller.origin)]
-        if any(len(each) > 1 for each in lines) and any(sent.has_written for sent in requests):
-            seen.update(courses := {(test.allows_pairs, _course_of(each)) for each in lines})
+        is_complex = any(len(each) > 1 or _may_remove_ttl(each[0]) for each in lines)
+        if is_complex and any(sent.has_written for sent in requests):
+            seen.update(
+                courses := {
+                    (test.allows_pairs, _course_of(each), any(map(_may_remove_ttl, each))) for each in lines
+                }
+            )
             if any(seen[each] <= _MOST_ALIKE for each in courses):
                 yield test
+
+
+def overwrite_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
+    """A step for each line that overwrites a key with a TTL, once with and once without keeping that."""
+    steps = (
+        Step(test, Point(Fault.NO_FAULT, sent.moment), sent)
+        for test, run in runs
+        for sent in filter(_may_remove_ttl, application_requests(run))
+    )
+
+    def effect(step: Step) -> object:
+        return _situation_of(step.sent), all(state and state.has_ttl for state in step.sent.after.values())
+
+    return (step for turn, step in with_turns(steps, effect) if turn == 1)
+
+
+def _may_remove_ttl(sent: Sent) -> bool:
+    return Fault.EXPIRY in sent.faults and sent.overwrites and not sent.caller.is_own
 
 
 def crash_steps(runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:

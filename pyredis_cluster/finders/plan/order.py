@@ -14,6 +14,8 @@ from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.record.runs import Run, Sent
 
 _MOMENTS: Final = (When.WAITING, When.BEFORE, When.AFTER)
+_MOST_QUICK: Final = 6
+_MOST_SLOW: Final = 2
 _MOST_ALIKE: Final = 3
 """One fault is tried so often at requests that are alike, in different tests if possible."""
 
@@ -83,6 +85,27 @@ def in_shares(steps: Sequence[Step]) -> list[Step]:
     )
     runs = in_turns([step for step in mixed if step.needs_run], lambda step: bool(step.calls))
     return [step for step in steps if not step.needs_run] + runs
+
+
+def for_command(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
+    """Split the plan for a command, whose calls are unknown, into the steps worth a run and the rest.
+
+    Most steps can only give a warning, and a few of each fault are enough for that. Slow ones come last.
+    """
+    chosen, rest = [], []
+    for turn, step in with_turns(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
+        is_slow = step.point.fault.has(Trait.SLOW)
+        if turn <= (_MOST_SLOW if is_slow else _MOST_QUICK) or (_can_prove_bug(step) and not is_slow):
+            chosen.append(step)
+        else:
+            rest.append(step)
+    return sorted(chosen, key=lambda step: (step.point.fault.has(Trait.SLOW), not _can_prove_bug(step))), rest
+
+
+def _can_prove_bug(step: Step) -> bool:
+    fault = step.point.fault
+    cuts_listener = step.sent.ending is When.WAITING and fault.has(Trait.CUTS) and not fault.has(Trait.SILENT)
+    return cuts_listener or fault.has(Trait.REFUSES) or not step.needs_run
 
 
 def _first_few(turns: Iterable[tuple[int, Step]]) -> Iterator[tuple[int, Step]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.faults import Trait, When
 from pyredis_cluster.finders.points import (
     Point,
 )
@@ -33,8 +33,8 @@ class Step(NamedTuple):
 
     @property
     def needs_run(self) -> bool:
-        """What a crash leaves behind can be read from the normal run."""
-        return self.point.fault is not Fault.APP_CRASH
+        """Whether the test must be repeated for this step."""
+        return not self.point.fault.has(Trait.DERIVED)
 
     @property
     def subject(self) -> Sent:

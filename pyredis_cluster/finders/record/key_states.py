@@ -39,11 +39,6 @@ def states_of(db: Database, keys: Iterable[bytes], *, is_exact: bool = False) ->
     return states
 
 
-def is_cache(key: bytes, state: KeyState | None = None) -> bool:
-    """Whether the application can probably rebuild a key. A list with a TTL is more likely a queue."""
-    return bool(state and state.has_ttl and state.type not in ("list", "stream")) or b"cache" in key.lower()
-
-
 def _items_of(kind: str, value: Any) -> Iterable[tuple[Value, Value]]:
     match kind:
         case "string":

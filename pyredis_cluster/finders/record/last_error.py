@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 _OF_TRACE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
 """Matches the lines that Node and Java print after an error."""
 _ERROR: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
+_MESSAGE: Final = re.compile(r"(?i)\b(?:message|error|err|panic):\s+\S")
 _OF_CONNECTION: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
 _CLASS: Final = re.compile(r"\w+(?:Error|Exception)\b")
 _BASES: Final = {"MovedError": "AskError", "LockNotOwnedError": "LockError"}
@@ -31,9 +32,10 @@ def last_error(lines: Sequence[str]) -> str:
     return last if _ERROR.search(last) else ""
 
 
-def last_exception(lines: Sequence[str]) -> str:
-    """The last line that names an error, wherever it is. Test runners print a summary after it."""
-    return next(filter(_ERROR.search, reversed(lines)), "")
+def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
+    """The last line with one of the servers' error `codes`, or else with an error, wherever it is."""
+    quoting = [line for line in lines if any(f"{code} " in line for code in codes)]
+    return next(reversed(quoting or [*filter(_ERROR.search, lines)] or [*filter(_MESSAGE.search, lines)]), "")
 
 
 def classes_in(error: str) -> frozenset[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -46,7 +47,7 @@ class Recorder:
             len(self.requests) + 1,
             self._next(command),
             tuple(tuple(word[:_KEPT] for word in argv[:_KEPT]) for argv in requests[:_KEPT]),
-            hash(tuple(map(tuple, requests))),
+            hash(tuple(map(_identity_of, requests))),
             arrival.keys,
             tuple(faults),
             connection=arrival.connection,
@@ -117,6 +118,14 @@ class Recorder:
                 before=before,
                 after=states_of(db, before, is_exact=is_exact) if has_written else before,
             )
+
+
+def _identity_of(argv: list[bytes]) -> tuple[bytes, ...]:
+    """A client may repeat an EVALSHA as EVAL."""
+    name = argv[0].lower()
+    if name in (b"eval", b"eval_ro"):
+        return hashlib.sha1(argv[1], usedforsecurity=False).hexdigest().encode(), *argv[2:]
+    return tuple(argv[1:] if name.startswith(b"evalsha") else argv)
 
 
 def _parsed(chunks: Sequence[bytes]) -> Value:

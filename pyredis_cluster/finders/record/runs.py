@@ -79,6 +79,12 @@ class Sent:
         """Whether it has changed data, or has tried to."""
         return self.effect in (Effect.CHANGE, Effect.NO_CHANGE)
 
+    @property
+    def overwrites(self) -> bool:
+        """Whether it has replaced a string, which removes any TTL, without an explicit PERSIST."""
+        names = {words[0].lower() for words in self.words}
+        return self.has_written and bool(names & {b"set", b"mset", b"getset"}) and b"persist" not in names
+
     def is_at(self, point: Point) -> bool:
         """Whether this is the request that gets the fault of a point."""
         is_named = (point.exact or point.at) in (self.moment, self.exact)

@@ -13,6 +13,7 @@ from pyredis_cluster.finders.project import Place
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Listener, Sent
 from pyredis_cluster.finders.report import known
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.results import Case
 from pyredis_cluster.finders.report.texts import RESENT, condition_of, quoted, sent_text
@@ -20,28 +21,43 @@ from pyredis_cluster.finders.report.timeline import short_story
 
 
 def case_of(
-    step: Step, evidence: Evidence, matches: list[tuple[Rule, Match]], baseline: Baseline, *, is_strict: bool
+    step: Step,
+    evidence: Evidence,
+    matches: list[tuple[Rule, Match]],
+    baseline: Baseline,
+    comments: IgnoreComments,
+    *,
+    is_strict: bool,
 ) -> Case:
-    """Describe the first match that the baseline does not list. If the search `is_strict`, warnings fail."""
-    matches = sorted(matches, key=lambda found: known.is_listed(baseline, step, *found))
+    """Describe the most serious match that is new to the user. If the search `is_strict`, warnings fail."""
+
+    def standing(found: tuple[Rule, Match]) -> tuple[bool, bool, bool]:
+        rule, match = found
+        lines = [place.line for place in (match.place, match.call_site) if place] or [step.site]
+        is_ignored = rule.name in comments.rules_at(lines)
+        is_error = rule.level is Level.ERROR and match.is_proven
+        return is_ignored, known.is_listed(baseline, step, evidence, rule, match), not is_error
+
+    matches = sorted(matches, key=standing)
     (rule, match), run = matches[0], evidence.run
     place, failure = match.place or Place(step.site, step.function), match.failure or run.failure
-    is_listed, is_excused = (
-        known.is_listed(baseline, step, rule, match),
-        known.is_excused(baseline, rule, evidence),
-    )
+    (is_ignored, is_listed, _), is_excused = standing(matches[0]), known.is_excused(baseline, rule, evidence)
     level = Level.WARNING if (is_excused or not match.is_proven) and rule.level is Level.ERROR else rule.level
     fails = level is Level.ERROR or (is_strict and level is Level.WARNING and not is_excused)
+    is_general = rule.is_general or level is Level.DISMISSED
     condition = condition_of(run, with_line=place.line != evidence.hit.caller.line)
     return Case(
-        group=f"{rule.name} {match.cause or place.function}" if rule.level is Level.ERROR else rule.name,
+        group=f"{rule.name} {match.cause or place.function * (not is_general)}",
+        is_ignored=is_ignored,
         is_known=is_listed and level is not Level.DISMISSED,
-        needs_proof=fails and not is_listed and step.needs_run,
+        needs_proof=fails and not (is_listed or is_ignored) and step.needs_run,
         rule=rule.name,
         level=level.value,
         fails=fails,
         outcome=rule.outcome or _outcome_of(evidence),
         site=place.line,
+        call_site=(match.call_site or place).line,
+        exception=quoted(run, failure.headline) if failure and (failure.kind or failure.last_error) else "",
         function=place.function.partition("::")[2],
         entries=[known.entry_of(step, *found) for found in matches],
         superseded=known.old_entry(step),

@@ -34,8 +34,12 @@ class Case(Suspect):
     fails: bool
     """Whether it makes the exit code 1, unless it is known or flaky."""
     is_known: bool
+    is_ignored: bool
     outcome: str
     site: str
+    call_site: str
+    exception: str
+    """The error that the test has seen, in one line."""
     function: str
     entries: list[str]
     """Its line in a baseline, and then those of further rules that match."""
@@ -82,13 +86,15 @@ class Tally:
 class Results(Tally):
     """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
 
-    `not_passed` counts the tests that have sent requests, but were left out after their first run.
+    `not_passed` counts the tests that have sent requests, but were left out after their first run, and
+    `excluded` those that a marker leaves out.
     `unrepeatable` describes those that have failed later without a fault. `errors` has each reason for which
     the search is incomplete.
     """
 
     tests: int = 0
     not_passed: int = 0
+    excluded: int = 0
     requests: int = 0
     points: int = 0
     breaks: int = 0
@@ -98,6 +104,7 @@ class Results(Tally):
     cases: list[Case] = field(default_factory=list)
     unrepeatable: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
+    wrong_comments: set[str] = field(default_factory=set)
 
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""

@@ -15,6 +15,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.rules import RULES
 from pyredis_cluster.finders.judge.rules.rule import Level
 from pyredis_cluster.finders.points import DIFFERING
+from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.texts import (
     CACHED_RESULTS,
@@ -46,16 +47,24 @@ class Report:
     """The findings of a search. `replay` returns the instruction with which the user repeats a case."""
 
     def __init__(
-        self, results: Results, replay: Callable[[Case], str], *, for_run: bool, is_verbose: bool = False
+        self,
+        results: Results,
+        replay: Callable[[Case], str],
+        *,
+        for_run: bool,
+        strict_option: str,
+        is_verbose: bool = False,
     ) -> None:
         self._results, self._replay, self._for_run, self._is_verbose = results, replay, for_run, is_verbose
-        cases = [case for case in results.cases if not case.is_void]
+        self._strict_option = strict_option
+        cases = [case for case in results.cases if not (case.is_void or case.is_ignored)]
+        self._ignored = _grouped(case for case in results.cases if case.is_ignored)
         self._dismissed = [case for case in cases if case.level == Level.DISMISSED.value]
         self._reported = [case for case in cases if case.level != Level.DISMISSED.value]
         new = [case for case in self._reported if not case.is_known]
         self._findings = _grouped(case for case in new if not case.is_flaky)
-        certain = {case.group for case, *_ in self._findings}
-        self._flaky = _grouped(case for case in new if case.group not in certain)
+        failing = {case.group for case, *_ in self._findings if case.fails}
+        self._flaky = _grouped(case for case in new if case.is_flaky and case.group not in failing)
         self._known = _grouped(case for case in self._reported if case.is_known)
         self._closing: list[str] = []
         self.failures = {_heading(each[0]): self._block(each) for each in self._findings if each[0].fails}
@@ -90,7 +99,7 @@ class Report:
         lines = [
             f"{word} {case.rule} at {case.site}; replay: {self._replay(case)}" for word, case in unlisted
         ]
-        ending = [*self._notes(), self._summary(), *self._closing]
+        ending = [*self._notes(), *self._hints(), self._summary(), *self._closing]
         blocks = [
             *map(self._block, self._findings),
             *self._results.errors,
@@ -100,9 +109,17 @@ class Report:
         return printable("\n\n".join(filter(None, blocks)))
 
     def _block(self, cases: Finding) -> str:
-        case, sites = cases[0], list(dict.fromkeys(each.site for each in cases))
-        if RULES[case.rule].level is Level.WARNING:
-            rows = {"at": ", ".join(self._some(sites)), "example": case.condition}
+        case, sites = cases[0], _sites_of(cases)
+        if RULES[case.rule].is_general:
+            rows = {
+                "at": ", ".join(self._some(sites)),
+                "example": case.condition,
+                "then": "\n".join(case.seen),
+            }
+            # The example must not hide another class of exception.
+            others = {each.exception.partition(":")[0]: each for each in reversed(cases) if each.exception}
+            seen = [f"{each.exception[:_WIDTH]} ({each.site})" for each in reversed(others.values())]
+            rows |= {"output": _result(case)} if self._for_run else {"test": "\n".join(self._some(seen))}
         else:
             rows = {
                 "when": case.condition.removeprefix("when "),
@@ -123,8 +140,14 @@ class Report:
 
     def _notes(self) -> Iterator[str]:
         results = self._results
+        if results.excluded:
+            yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
         if not results.requests:
-            yield from [] if results.errors else [_NONE_PASSED if results.not_passed else NO_REQUESTS]
+            yield from (
+                []
+                if results.errors or results.excluded
+                else [_NONE_PASSED if results.not_passed else NO_REQUESTS]
+            )
             return
         if results.unrepeatable:
             yield "Not searched, because they fail when they are repeated without a fault:"
@@ -150,6 +173,23 @@ class Report:
             )
             yield f"Dismissed as expected{listing}: {', '.join(f'{count} {rule}' for rule, count in counts)}."
 
+    def _hints(self) -> Iterator[str]:
+        """How to accept a finding, and why warnings fail the run."""
+        prefix, failing = "--" if self._for_run else "--redis-", [x for x, *_ in self._findings if x.fails]
+        yield from sorted(self._results.wrong_comments)
+        for case, *_ in self._findings[:1]:
+            if case.function:
+                yield f"To accept a finding, add a comment like `{COMMENT.format(case.rule)}` to its line."
+            else:
+                yield f"To accept these findings, use {prefix}baseline FILE with {prefix}baseline-update."
+            marker = "" if self._for_run else " To leave a test out, mark it with redis_no_bug_search."
+            yield f"To declare keys as caches, use {prefix}cache-keys PATTERN.{marker}"
+        if any(case.level == Level.WARNING.value and _heading(case) in self.failures for case in failing):
+            yield (
+                f"Warnings fail this run, because of {self._strict_option}."
+                f" To fail only on errors, pass {prefix}fail-on=error."
+            )
+
     def _unchecked(self) -> Iterator[str]:
         groups: dict[tuple[str, str], list[tuple[str, str]]] = {}
         for function, kind, reason, advice in self._results.unchecked:
@@ -164,6 +204,7 @@ class Report:
         results, levels = self._results, Counter(case.level for case, *_ in self._findings)
         found = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
         known = f"; {len(self._known)} more in the baseline" if self._known else ""
+        known += f"; {len(self._ignored)} ignored by comments" if self._ignored else ""
         tests = f" in {counted(results.tests, 'test')}" * (not self._for_run)
         left_out = ", ".join(f"{count} {why}" for why, count in results.left_out.items())
         tried = f"{results.tried} of {counted(results.points, 'point')} tried{tests}"
@@ -172,7 +213,7 @@ class Report:
     def _as_json(self) -> dict[str, Any]:
         results = self._results
         lists = {"findings": self._findings, "flaky": self._flaky, "known": self._known}
-        lists["dismissed"] = _grouped(self._dismissed)
+        lists |= {"dismissed": _grouped(self._dismissed), "ignored": self._ignored}
         copied = ("tests", "points", "tried", "breaks", "retries", "not_reached", "left_out")
         return {
             **{name: list(map(self._described, groups)) for name, groups in lists.items()},
@@ -187,6 +228,7 @@ class Report:
     def _described(self, cases: Finding) -> dict[str, Any]:
         return {
             **{name: getattr(cases[0], name) for name in _PUBLIC},
+            "also_at": _sites_of(cases)[1:],
             "replay": self._replay(cases[0]),
             "runs": [
                 {"test": each.test, "point": each.point, "site": each.site, "entry": each.entries[0]}
@@ -198,11 +240,17 @@ class Report:
 def _grouped(cases: Iterable[Case]) -> list[Finding]:
     """Errors come first, in the order of the rules."""
     groups: dict[str, Finding] = {}
-    for case in sorted(cases, key=lambda case: (not case.fails, not case.is_confirmed, case.effort)):
+    for case in sorted(
+        cases, key=lambda case: (case.level, not case.fails, not case.is_confirmed, case.effort)
+    ):
         groups.setdefault(case.group, []).append(case)
     return sorted(
         groups.values(), key=lambda each: (each[0].level, [*RULES].index(each[0].rule), _padded(each[0].site))
     )
+
+
+def _sites_of(cases: Finding) -> list[str]:
+    return list(dict.fromkeys(site for case in cases for site in (case.site, case.call_site)))
 
 
 def _padded(site: str) -> str:
@@ -212,7 +260,10 @@ def _padded(site: str) -> str:
 
 def _heading(case: Case) -> str:
     rule = RULES[case.rule]
-    place = f" at {case.site}{f', in {case.function}' if case.function else ''}" * (rule.level is Level.ERROR)
+    place = f" at {case.site}{f', in {case.function}' if case.function else ''}"
+    if rule.is_general:
+        cause = case.group.removeprefix(rule.name).strip()
+        place = cause and f" with {cause}"
     return f"{case.level} {rule.name}: {rule.title}{place}"
 
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import shlex
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -168,10 +166,3 @@ def without_pytest_timeout(item: pytest.Item) -> None:
     """Stop the timer of pytest-timeout, which would count all runs of a test together."""
     if cancel := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
         cancel(item=item)
-
-
-def argument_for(config: pytest.Config, test: str) -> str:
-    """The word of a command line that selects the test with this id, where pytest was started."""
-    path, separator, name = test.partition("::")
-    path = str(config.rootpath / path).removeprefix(os.path.join(config.invocation_params.dir, ""))
-    return shlex.quote(path.replace(os.sep, "/") + separator + name)

@@ -11,7 +11,7 @@ import pytest
 
 from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.finders.faults import (
-    CALL_KINDS,
+    SEARCH_KINDS,
     split_kinds,
 )
 from pyredis_cluster.finders.names import NAMES
@@ -43,7 +43,8 @@ class FaultOptions:
         self._allowed_names: str | None = option.redis_fault_allow_errors
         try:
             self.choice = Choice(
-                [kind for kind in self.kinds if kind not in CALL_KINDS * is_search(config)], **self.overrides
+                [kind for kind in self.kinds if kind not in SEARCH_KINDS * is_search(config)],
+                **self.overrides,
             )
             self.replayed: Point | None = (
                 parse_point(option.redis_fault_at) if option.redis_fault_at else None
@@ -60,15 +61,6 @@ class FaultOptions:
             if names in (None, "client")
             else tuple(map(_class_of, str(names).replace(",", " ").split()))
         )
-
-    @property
-    def for_replay(self) -> str:
-        """The options that a replay needs, each after a space."""
-        names = ["redis_server_port", "redis_cluster_port", "redis_sentinel_port", "redis_fault_outage"]
-        names += ["redis_keep_data", "redis_replace_fakeredis"]
-        given = {name.replace("_", "-"): getattr(self._option, name) for name in names}
-        words = [f" --{name}={value}" for name, value in given.items() if value]
-        return "".join(word.removesuffix(".0").removesuffix("=True") for word in words)
 
 
 def _class_of(name: str) -> type[BaseException]:

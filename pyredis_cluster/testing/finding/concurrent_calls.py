@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of, with_own_clients
 from pyredis_cluster.finders.inject.stage import Stage
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
 from pyredis_cluster.finders.race_search import NOT_SERIAL, find_race
@@ -43,9 +44,9 @@ class PairTracer(Tracer):
     of its own, while this `Gate` holds the first request of the test's call.
     """
 
-    def __init__(self, pair: Sequence[Call], *, keeps_stack: bool) -> None:
+    def __init__(self, pair: Sequence[Call], caches: Caches, *, keeps_stack: bool) -> None:
         super().__init__()
-        self._pair, self._keeps_stack = pair, keeps_stack
+        self._pair, self._caches, self._keeps_stack = pair, caches, keeps_stack
         self._blocks_loop = any(call.blocks_loop for call in pair)
         self._starts: dict[Call, _Start] = {}
         self._saving = contextlib.ExitStack()
@@ -131,7 +132,7 @@ class PairTracer(Tracer):
             stage.reset = partial(self._reset_to, start)
             try:
                 usual = {number: call for number, call in enumerate(self._pair) if call is start}
-                race = await find_race(stage, range(len(starts)), usual)
+                race = await find_race(stage, range(len(starts)), usual, self._caches)
             except NotReachedError as error:
                 race, obstacle = None, error.obstacle
             if race is not None:

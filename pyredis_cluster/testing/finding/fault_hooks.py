@@ -26,11 +26,12 @@ from pyredis_cluster.finders.report.texts import (
     notes_on,
 )
 from pyredis_cluster.finders.strict import Campaign
-from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, argument_for, without_pytest_timeout
+from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.options import MARKER
 from pyredis_cluster.testing.finding.progress import Progress
+from pyredis_cluster.testing.finding.replay import replay_command
 
 _POOL_FIXTURES: Final = frozenset({"_redis_pool", "_reset_application_servers"})
 """A test has one of these fixtures if it gets servers from the plugin."""
@@ -125,8 +126,7 @@ class FaultHooks:
         if campaign.suspects or (is_marked and campaign.has_tried_nothing and not self._is_interrupted):
 
             def replay(point: Point) -> str:
-                test = argument_for(item.config, item.nodeid)
-                return f"pytest {test}{self._options.for_replay} --redis-fault-at={point}"
+                return replay_command(item.config, item.nodeid, str(point))
 
             call = _failed(item, call, campaign.report(replay))
         is_partial = campaign.tally.tried < campaign.point_count

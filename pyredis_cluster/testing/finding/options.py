@@ -15,6 +15,7 @@ from pyredis_cluster.testing.fixtures.ini import FIXTURES, keeps_data, port_of
 MARKER: Final = "redis_faults"
 """The name of the marker, of the plugin that runs such tests, and of its attribute in their reports."""
 NO_PAIRS: Final = "redis_no_concurrent_calls"
+NO_SEARCH: Final = "redis_no_bug_search"
 _ATTEMPTS: Final = "redis_fault_attempts"
 _PROJECT: Final = "redis_project"
 _FAULT_SETTINGS: Final = ("kinds", "budget", "seed", "outage", "timeout", "allow-errors")
@@ -60,6 +61,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         " `error`, or `warning` if you select faults with --redis-fault-kinds",
     )
     group.addoption(
+        "--redis-cache-keys",
+        action="append",
+        metavar="PATTERN",
+        help="tell the bug search that keys like `page:*` are caches, which may lose data. Can be repeated",
+    )
+    group.addoption(
         "--redis-baseline",
         metavar="PATH",
         help="file that lists known findings. Only new findings fail the run",
@@ -79,9 +86,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
         " and stale_read. The other kinds are restart, outage, dead, frozen, black_hole, late_reply,"
         " readonly, expiry, race and reordered; docs/reference/fault-runs.md describes them. Pass `all`"
-        " to select every kind. Two more faults, concurrent_call and app_crash, are available only with"
-        " --redis-find-bugs. With --redis-find-bugs, the default is all faults except lost_write and"
-        " stale_read",
+        " to select every kind. --redis-find-bugs also has script_flush, concurrent_call, app_crash and"
+        " no_fault. Its default is all kinds except lost_write and stale_read",
     )
     group.addoption(
         "--redis-fault-budget",
@@ -127,6 +133,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "findings that --redis-cluster-check should ignore, one per line: RULE [COMMAND [KEY]]",
         type="linelist",
     )
+    parser.addini("redis_cache_keys", "patterns for --redis-cache-keys, one per line", type="linelist")
     parser.addini("redis_baseline", "the default for --redis-baseline, relative to the project root")
 
 
@@ -144,6 +151,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", f"{NO_PAIRS}: the bug search does not repeat the calls of this test concurrently"
     )
+    config.addinivalue_line("markers", f"{NO_SEARCH}: the bug search leaves this test out")
     option = config.option
     checks = option.redis_cluster_check or option.redis_cluster_check_json or option.redis_check_for
     searches = is_search(config)
@@ -153,6 +161,8 @@ def pytest_configure(config: pytest.Config) -> None:
         )
     if option.redis_fail_on and not searches:
         raise pytest.UsageError("--redis-fail-on needs --redis-find-bugs")
+    if option.redis_cache_keys and not (searches or option.redis_fault_at):
+        raise pytest.UsageError("--redis-cache-keys needs --redis-find-bugs")
     if searches and option.redis_faults:
         raise pytest.UsageError("--redis-find-bugs cannot be used with --redis-faults")
     injects_faults = searches or option.redis_faults or option.redis_fault_at
@@ -185,7 +195,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def is_search(config: pytest.Config) -> bool:
     """Whether the options ask for the bug search, or replay a point that only the search has."""
     option = config.option
-    is_of_call = (option.redis_fault_at or "").startswith(("concurrent_call:", "app_crash:"))
+    is_of_call = (option.redis_fault_at or "").startswith(("concurrent_call:", "app_crash:", "no_fault:"))
     return bool(option.redis_find_bugs or option.redis_find_bugs_json or is_of_call)
 
 

@@ -17,23 +17,25 @@ import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.faults import search_kinds
+from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.search_report import Report
-from pyredis_cluster.finders.search import Request, Search
+from pyredis_cluster.finders.search import Request, Search, strict_option
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.attempts import Attempts, argument_for
+from pyredis_cluster.testing.finding.attempts import Attempts
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
-from pyredis_cluster.testing.finding.options import NO_PAIRS
+from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
+from pyredis_cluster.testing.finding.replay import replay_command
 from pyredis_cluster.testing.finding.search_runs import SearchRuns
-from pyredis_cluster.testing.fixtures.ini_values import option_path
+from pyredis_cluster.testing.fixtures.ini_values import lines_of, option_path
 from pyredis_cluster.testing.loop_thread import SHARED
 
 _BUDGET: Final = 1000
@@ -54,13 +56,16 @@ class SearchHooks:
         self._options = options = FaultOptions(config)
         choice = replace(options.choice, **{"budget": _BUDGET} | options.overrides)
         choice.kinds = search_kinds(options.kinds)
-        level = config.option.redis_fail_on or ("warning" if options.kinds or options.replayed else "error")
-        self._request = Request(choice, baseline_of(config), options.replayed, level == "warning")
+        strict = strict_option("--redis-", config.option.redis_fail_on, options.kinds, options.replayed)
+        caches = Caches([*lines_of(config, "redis_cache_keys"), *(config.option.redis_cache_keys or ())])
+        self._request = Request(
+            choice, baseline_of(config), options.replayed, strict, caches, "budget" in options.overrides
+        )
         path = config.option.redis_find_bugs_json
         self._json_path = option_path(config, path) if path else None
         self._items: dict[str, pytest.Item] = {}
         self._tests: dict[str, Test] = {}
-        self._results = Results()
+        self._results, self._excluded = Results(), 0
         self._report: Report | None = None
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Clients of wider fixtures stay connected, and some faults need packets.
@@ -70,7 +75,9 @@ class SearchHooks:
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Record the requests of a test. One with the marker has its own runs."""
-        if self._attempts.current is not None or self._forked.is_in_child:
+        is_excluded = item.get_closest_marker(NO_SEARCH) is not None
+        self._excluded += is_excluded and self._attempts.current is None
+        if is_excluded or self._attempts.current is not None or self._forked.is_in_child:
             yield
             return
         with injector_in_place(None, self._request.choice, finds_lines=True) as injector:
@@ -112,11 +119,11 @@ class SearchHooks:
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
     def _search(self, suite_s: float) -> None:
-        request, is_limited = self._request, "budget" not in self._options.overrides
+        request, is_limited = self._request, not self._request.has_budget
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
         time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
         search = Search(list(self._tests.values()), request, time)
-        runs = SearchRuns(self._attempts, self._items, request.choice, self._options.allowed_errors)
+        runs = SearchRuns(self._attempts, self._items, request, self._options.allowed_errors)
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
@@ -144,12 +151,19 @@ class SearchHooks:
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Write the files, and let the run fail if there are errors or nothing was tried."""
         config = session.config
+        self._results.excluded += self._excluded
         self._results.not_passed += len(self._items) - len(self._tests)
         if hasattr(config, "workeroutput"):
             config.workeroutput[_OUTPUT] = self._results.export()
         elif session.exitstatus <= pytest.ExitCode.TESTS_FAILED and not config.option.collectonly:
             is_verbose = getattr(config.option, "verbose", 0) > 0
-            self._report = Report(self._results, self._replay, for_run=False, is_verbose=is_verbose)
+            self._report = Report(
+                self._results,
+                self._replay,
+                for_run=False,
+                strict_option=self._request.strict_option,
+                is_verbose=is_verbose,
+            )
             self._report.save(self._json_path, self._request.baseline)
             Failures(_TOOL, self._report.failures).add_to_junit(config)
             if self._results.is_interrupted:
@@ -158,8 +172,7 @@ class SearchHooks:
                 session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def _replay(self, case: Case) -> str:
-        options = " --redis-find-bugs" * (not case.shows_in_test) + self._options.for_replay
-        return f"pytest {argument_for(self._config, case.test)}{options} --redis-fault-at={case.point}"
+        return replay_command(self._config, case.test, case.point, with_search=not case.shows_in_test)
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         """Show the report."""

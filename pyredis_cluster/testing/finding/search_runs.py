@@ -13,6 +13,7 @@ from typing import Final
 import pytest
 from _pytest.debugging import post_mortem
 
+from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
@@ -33,6 +34,7 @@ from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.texts import (
     quoted,
 )
+from pyredis_cluster.finders.search import Request
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
@@ -48,9 +50,10 @@ class SearchRuns:
     """Repeats `items`, which are found by their ids."""
 
     def __init__(
-        self, attempts: Attempts, items: Mapping[str, pytest.Item], choice: Choice, allowed: AllowedErrors
+        self, attempts: Attempts, items: Mapping[str, pytest.Item], request: Request, allowed: AllowedErrors
     ) -> None:
-        self._attempts, self._items, self._choice, self._allowed = attempts, items, choice, allowed
+        self._attempts, self._items, self._allowed = attempts, items, allowed
+        self._choice, self._caches = request.choice, request.caches
         self._has_debugged = False
         self._recovered: set[object] = set()
         """The functions and faults after which a second call has worked."""
@@ -75,7 +78,7 @@ class SearchRuns:
             attempt.error,
         )
         if len(attempt.reports) < 3 and error is not None:
-            if _is_ours(error):
+            if _is_ours(error) and not isinstance(error, TookTooLong):
                 raise RuntimeError(f"the servers could not be prepared for {item.nodeid}") from error
             failure = Failure.of(error)
             reason = f"a fixture fails after an earlier fault ({quoted(run, failure.headline)})"
@@ -89,6 +92,8 @@ class SearchRuns:
 
     def _attempt(self, item: pytest.Item, attempt: Attempt) -> Attempt:
         injector = self._attempts.run(item, attempt).injector
+        for framework in frameworks.in_use():
+            framework.clean_up()
         if injector and injector.own_error:  # pytest has taken it for a failure of the test.
             raise injector.own_error
         return attempt
@@ -96,7 +101,10 @@ class SearchRuns:
     def _pair(self, item: pytest.Item, trial: Trial) -> Run:
         """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-        pair, passwords = PairTracer(trial.calls, keeps_stack=keeps_stack), trial.test.run.passwords
+        pair, passwords = (
+            PairTracer(trial.calls, self._caches, keeps_stack=keeps_stack),
+            trial.test.run.passwords,
+        )
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:

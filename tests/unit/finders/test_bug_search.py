@@ -96,7 +96,7 @@ def test_the_report(search):
         ("plain", 'client.incr(key := f"hits:{time.time()}"); client.expire(key, 60)', ["lost_ttl"]),
         ("plain", 'client.set("lock", 1, nx=True); client.delete("lock")', ["lock_left"]),
         ("plain", 'client.set("lock", 1, nx=True, ex=60); client.delete("lock")', []),
-        ("retrying", 'client.set("lock", 1, nx=True, ex=60) and client.delete("lock")', ["lock_left"]),
+        ("retrying", 'client.set("lock", 1, nx=True, ex=60) and client.delete("lock")', ["error"]),
     ],
 )
 def test_what_the_server_sees(search, client, work, outcomes):
@@ -113,18 +113,19 @@ def test_the_effects_of_a_retry_are_one_warning(search):
 
 
 SCRIPT = """
-def call(client):
-    return client.evalsha(client.script_load("return 1"), 0)
+def call(client, sha):
+    return client.evalsha(sha, 0)
 
 def test_call(retrying):
-    assert call(retrying) == 1
+    assert call(retrying, retrying.script_load("return 1")) == 1
 """
 
 
-def test_an_error_at_several_lines_is_described_once(search):
+@pytest.mark.parametrize("kind", ["restart", "script_flush"])
+def test_an_error_at_several_lines_is_described_once(search, kind):
     suite = "".join(SCRIPT.replace("call", f"call{number}") for number in range(3))
-    result = search(suite, "--redis-fault-kinds=restart")["result"]
-    lines = ["error unexpected_error: *", "  also at: *, *", "  fix: * after NOSCRIPT*", "1 error and 0 *"]
+    result = search(suite, f"--redis-fault-kinds={kind}")["result"]
+    lines = ["error lost_script: *", "  also at: *, *", "  fix: * After NOSCRIPT*", "1 error and 0 *"]
     result.stdout.fnmatch_lines(lines)
 
 

@@ -57,7 +57,7 @@ def test_an_error_that_is_swallowed_after_the_retries_of_the_client(search):
 def test_a_crash_over_an_expired_key(search):
     suite = 'def test_it(plain): plain.set("a", 1, ex=60); app.read(plain)'
     app = 'def read(client): return client.exists("a") and int(client.get("a"))'
-    assert search(suite, "--redis-fault-kinds=expiry", app=app)["rules"] == ["wrong_result"]
+    assert search(suite, "--redis-fault-kinds=expiry", app=app)["rules"] == ["expiry_race"]
 
 
 @pytest.mark.parametrize(

@@ -99,7 +99,8 @@ def test_the_finding_names_the_function_with_both_requests_and_replays(search):
     suite = "def test_it(plain): app.view(plain)"
     (finding,) = search(suite, KINDS, app=COUNT)["findings"]
     assert (finding["site"], finding["function"]) == ("app.py:7", "count")
-    assert search(suite, *finding["replay"].split()[1:], app=COUNT)["findings"] == [finding]
+    (again,) = search(suite, *finding["replay"].split()[1:], app=COUNT)["findings"]
+    assert again | {"replay": finding["replay"]} == finding
 
 
 @pytest.mark.long

@@ -9,7 +9,7 @@ import pytest
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.faults import Fault, When
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.lost_data import crash_at
+from pyredis_cluster.finders.judge.lost_data import derived_at
 from pyredis_cluster.finders.judge.rules import RULES, judge
 from pyredis_cluster.finders.points import Moment, Point, parse_point
 from pyredis_cluster.finders.project import Place, Role
@@ -26,6 +26,7 @@ from pyredis_cluster.finders.record.runs import (
     SecondCall,
     Sent,
 )
+from pyredis_cluster.finders.values import ErrorReply
 
 HERE = Place("app.py:1", "app.py::work")
 CLOSED = Failure(Verdict.CLIENT_ERROR, "closed", is_of_connection=True)
@@ -40,10 +41,11 @@ def run_of(script, point=None, *, raises=None, returns=None, missed=None, caller
     """One call. `incr a 1t` leaves the key a with the value 1 and a TTL, and `del a -` removes it.
 
     After `!` the client raises a connection error, and with `+` it has sent the request again.
+    `> CODE` is an error reply.
     """
     data, requests, trips = {b"kept": KeyState("string", items=((b"value", None),))}, [], []
     connection = 0
-    for text in script.split("; "):
+    for text, _, code in (each.partition(" > ") for each in script.split("; ")):
         command, key, *value = text.strip("+!").encode().split()
         connection += text.startswith("+")
         name, before = command.decode(), {key: data.get(key)}
@@ -58,7 +60,13 @@ def run_of(script, point=None, *, raises=None, returns=None, missed=None, caller
         )
         effect, reply = Effect.CHANGE if value else Effect.READ, before[key] and before[key].items[0][0]
         requests.append(
-            sent := replace(sent, before=before, after={key: data.get(key)}, effect=effect, reply=reply)
+            sent := replace(
+                sent,
+                before=before,
+                after={key: data.get(key)},
+                effect=effect,
+                reply=ErrorReply(code) if code else reply,
+            )
         )
         earlier = trips.pop().requests if text.startswith("+") else ()
         trips.append(Call((*earlier, sent), error=CLOSED if text.endswith("!") else None, role=Role.CLIENT))
@@ -88,9 +96,9 @@ def case(rule, normal, point, faulted, *, usual=None, follow_up=None, repetition
     )
 
 
-def crash(rule, script):
+def crash(rule, script, fault=Fault.APP_CRASH):
     normal = run_of(script)
-    return rule, crash_at(Point(Fault.APP_CRASH, normal.requests[-1].moment), normal)
+    return rule, derived_at(Point(fault, normal.requests[-1].moment), normal)
 
 
 RAISED = {"raises": CLOSED, "failure": CLOSED}
@@ -106,8 +114,17 @@ SERIAL = [[pair_of("get a; set a 1; get a; set a 2", turns)] for turns in ("0011
 LOST_UPDATE = Overlap(0, [pair_of("get a; get a; set a 1; set a 1", "0110")], SERIAL)
 RELAPSED = {"second_call": SecondCall(CLOSED), **RAISED}
 CASES = [
+    crash("removed_ttl", "set a 1t; set a 2", Fault.NO_FAULT),
+    crash(None, "set a 1t; set a 2t", Fault.NO_FAULT),
+    case(None, "set a 1t; set a 2; del a -", "lost_request:del:1", "set a 1t; set a 2; del a!"),
+    case("expiry_race", "set a 1t; get a; incr a 2t", "expiry:incr:1", "set a 1t; get a; incr a 1"),
+    case(None, "set a 1t; incr a 2t", "expiry:incr:1", "set a 1t; incr a 1"),
+    case("lost_script", "evalsha a", "script_flush:evalsha:1", "evalsha a > NOSCRIPT"),
+    case(None, "evalsha a", "script_flush:evalsha:1", "evalsha a > NOSCRIPT; script-load a; evalsha a"),
+    case("demoted_primary", "set a 1; set b 1", "readonly:set:1", "set a > READONLY; set b > READONLY"),
+    case(None, "set a 1", "readonly:set:1", "set a > READONLY; set a > READONLY; +set a 1"),
     case("swallowed_error", *PUSH, usual="id-a", returns="id-b", repetition="id-c", **FAILED),
-    case("error_reported", *PUSH, usual="id-a", returns=None, repetition="id-c", **FAILED),
+    case("error_reported", *PUSH, usual="id-a", returns=False, repetition="id-c", **FAILED),
     case("swallowed_error", *PUSH, usual=("a", 450), returns=("a", 450), **FAILED),
     case("race_condition", "get a", "concurrent_call:get:1", "get a", overlap=LOST_UPDATE),
     crash("lost_data", "del kept -; set b value"),
@@ -119,7 +136,7 @@ CASES = [
     case("lost_ttl", "incr x 1; expire x 1t", "lost_request:expire:1", "incr y 1; expire y!"),
     case(None, "incr a 1t", "expiry:incr:1", "incr a 1"),
     case("stuck_lock", "setnx a 1; del a -", "lost_request:del:1", "setnx a 1; del a!", **RAISED),
-    case("stuck_lock", "setnx lock 1t", "lost_reply:setnx:1", "setnx lock 1t; +setnx lock", **FAILED),
+    case("client_retry", "setnx lock 1t", "lost_reply:setnx:1", "setnx lock 1t; +setnx lock", **FAILED),
     case("client_retry", "setnx a 1t", "lost_reply:setnx:1", "setnx a 1t; +setnx a", **FAILED),
     case("error_reported", "setnx a 1t; del a -", "lost_request:del:1", "setnx a 1t; del a!", **RAISED),
     case(None, "setnx a 1t; get a; del a -", "expiry:get:1", "setnx a 1t; get a -; setnx a 2t"),
@@ -170,3 +187,12 @@ def test_each_rule_has_a_case():
 def test_a_timeout_that_is_set_is_not_advised():
     _, evidence = case("no_timeout", *SILENCE, failure=HANG, caller=Caller(timeout_s=60))
     assert judge(evidence)[0][1].advice.startswith("socket_timeout is 60 s")
+
+
+@pytest.mark.parametrize(
+    ("write", "result", "is_error"), [("rpush", 1, True), ("rpush", None, False), ("hincrby", 1, False)]
+)
+def test_a_swallowed_error_is_proven_only_by_work_that_is_lost_silently(write, result, is_error):
+    scripts = f"{write} a 1", f"lost_request:{write}:1", f"{write} a!"
+    ((rule, match),) = judge(case("", *scripts, usual=1, returns=result, **FAILED)[1])
+    assert (rule.name, match.is_proven) == ("swallowed_error", is_error)

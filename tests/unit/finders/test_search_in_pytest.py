@@ -163,7 +163,7 @@ def test_kept_data_and_scripts_outlast_the_faults(search):
         assert script[0].evalsha(script[1], 0)
     """
     report = search(suite, "--redis-keep-data", "-o", "redis_server_env=URL", "--redis-fault-kinds=restart")
-    assert (report["rules"], report["unrepeatable"]) == (["unexpected_error"], [])
+    assert (report["rules"], report["unrepeatable"]) == (["lost_script"], [])
 
 
 @pytest.mark.long

@@ -7,7 +7,7 @@ from types import ModuleType
 from typing import Final
 
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.rules import defects, dismissals, failures, risks
+from pyredis_cluster.finders.judge.rules import atomicity, dismissals, failures, handlers, recovery, risks
 from pyredis_cluster.finders.judge.rules.rule import Match, Rule
 
 
@@ -15,7 +15,7 @@ def _declared_in(*modules: ModuleType) -> list[Rule]:
     return [each for module in modules for each in vars(module).values() if isinstance(each, Rule)]
 
 
-_DEFECTS: Final = _declared_in(defects)
+_DEFECTS: Final = _declared_in(atomicity, handlers, recovery)
 _EXPLANATIONS: Final = _declared_in(risks, dismissals, failures)
 RULES: Final = {rule.name: rule for rule in (*_DEFECTS, *_EXPLANATIONS)}
 """All rules by name, in the order in which they are tried."""

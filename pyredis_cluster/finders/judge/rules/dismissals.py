@@ -38,7 +38,7 @@ def degraded(evidence: Evidence) -> bool:
     calls = [call for each in evidence.swallowed for call in (each.call, evidence.twin_of(each.call)) if call]
     # After a lost reply, the call may have stored everything without knowing it.
     is_stored = evidence.fault.has(Trait.UNANSWERED) and evidence.hit.has_written and not evidence.is_resent
-    is_harmless = is_stored or not any(map(lasting_writes, calls))
+    is_harmless = is_stored or not any(lasting_writes(call, evidence.caches) for call in calls)
     return bool(calls) and is_harmless and evidence.ends_with(Verdict.WRONG_RESULT)
 
 
@@ -51,7 +51,7 @@ def key_expired(evidence: Evidence) -> bool:
     run, failure = evidence.run, evidence.failure
     if failure is None or failure.verdict is Verdict.EXIT_CODE or _has_slipped(evidence):
         return False
-    later = run.requests[evidence.hit.number - 1 :]
+    later = evidence.later
     lists_keys = any(sent.command in ("keys", "scan", "dbsize") for sent in later)
     is_missed = any(lists_keys or key in sent.before for key in run.injection.expired for sent in later)
     is_excused = is_missed and not evidence.has_lock_expired and failure.verdict is not Verdict.CLIENT_ERROR

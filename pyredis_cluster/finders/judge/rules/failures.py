@@ -1,4 +1,4 @@
-"""The errors for test failures that no other rule explains. One of them matches each failure."""
+"""The warnings for test failures that no other rule explains. One of them matches each failure."""
 
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import (
     Verdict,
-    without_varying,
 )
 
 
-@rule(Level.ERROR, "wrong result", "Handle the fault as the report suggests for its kind.")
+@rule(Level.WARNING, "wrong result", "Handle the fault as the report suggests for its kind.")
 def wrong_result(evidence: Evidence) -> Match | bool:
     """An assertion fails, or the application raises an error of its own."""
     # The follow-up of a scan shows the effect of the order alone.
@@ -20,7 +19,7 @@ def wrong_result(evidence: Evidence) -> Match | bool:
     return evidence.ends_with(Verdict.WRONG_RESULT) and Match(advice=advice_for(evidence), failure=plain)
 
 
-@rule(Level.ERROR, "unexpected error", "Handle the error as the report suggests for its class.")
+@rule(Level.WARNING, "unexpected error", "Handle the error as the report suggests for its class.")
 def unexpected_error(evidence: Evidence) -> Match | bool:
     """The client raises an error that is not a connection error, such as NOSCRIPT or LockNotOwnedError."""
     if evidence.failure is None or not evidence.ends_with(Verdict.CLIENT_ERROR):
@@ -28,16 +27,22 @@ def unexpected_error(evidence: Evidence) -> Match | bool:
     return Match(place=evidence.failure.place, cause=evidence.failure.kind, advice=advice_for(evidence))
 
 
-@rule(Level.ERROR, "the test hangs", "Put a limit on each wait, and handle the fault as the report suggests.")
+@rule(
+    Level.WARNING, "the test hangs", "Put a limit on each wait, and handle the fault as the report suggests."
+)
 def hang(evidence: Evidence) -> Match | bool:
     """The run exceeds its time limit."""
     return evidence.ends_with(Verdict.NO_END) and Match(advice=advice_for(evidence))
 
 
-@rule(Level.ERROR, "the command fails", "Handle the fault as the report suggests for its kind.")
+@rule(
+    Level.WARNING,
+    "the command fails",
+    "Check whether the test has only met the injected error.",
+    is_general=True,
+)
 def command_failed(evidence: Evidence) -> Match | bool:
-    """Only under `run`: the exit code is not 0."""
-    failure = evidence.failure
-    if failure is None or not evidence.ends_with(Verdict.EXIT_CODE):
-        return False
-    return Match(cause=without_varying(failure.last_error or failure.text), advice=advice_for(evidence))
+    """Only under `run`: the exit code is not 0. There is one warning for each kind of fault."""
+    return evidence.ends_with(Verdict.EXIT_CODE) and Match(
+        cause=evidence.fault.kind, advice=advice_for(evidence)
+    )

@@ -20,7 +20,8 @@ _is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
 @rule(
     Level.WARNING,
     "the client does not notice a silent connection",
-    "Set timeouts for reading and connecting: in redis-py, socket_timeout.",
+    "Set timeouts for reading and connecting.",
+    is_general=True,
 )
 def no_timeout(evidence: Evidence) -> Match | bool:
     """The network drops all packets of a connection, and the client keeps waiting on it."""
@@ -29,7 +30,9 @@ def no_timeout(evidence: Evidence) -> Match | bool:
         return False
     timeout_s = evidence.hit.caller.timeout_s
     if not timeout_s:
-        return True
+        return Match(
+            advice="Set socket_timeout and socket_connect_timeout." * bool(evidence.hit.caller.client)
+        )
     advice = f"socket_timeout is {timeout_s:g} s, which did not end this wait in time."
     return Match(advice=f"{advice} For a client that only listens, use TCP keepalive or a health check.")
 
@@ -38,6 +41,7 @@ def no_timeout(evidence: Evidence) -> Match | bool:
     Level.WARNING,
     "a restart interrupts the reload of a script",
     "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT.",
+    is_general=True,
 )
 def script_reload(evidence: Evidence) -> bool:
     """The client loads a missing script, and the server loses it again before the script is called."""
@@ -45,7 +49,7 @@ def script_reload(evidence: Evidence) -> bool:
     if failure is None:
         return False
     # Each attempt is the requests of one call, with the error that has ended it.
-    run, later = evidence.run, requests[hit.number - 1 :]
+    run, later = evidence.run, evidence.later
     calls = {call for sent in later for call in (run.operation_of(sent), run.call_of(sent)) if call}
     attempts = [(call.requests, call.error) for call in calls] or [(requests[: hit.number + 1][-4:], failure)]
     return any(
@@ -58,12 +62,17 @@ def script_reload(evidence: Evidence) -> bool:
     Level.WARNING,
     "the client's own retry repeats a write or changes its reply",
     "Where that matters, make the write idempotent, or turn off the client's retries for it.",
+    formerly=("stuck_lock",),
+    is_general=True,
 )
 def client_retry(evidence: Evidence) -> Match | bool:
     """A reply is lost, and the client library sends a write again that has already run."""
     hit, repeats = evidence.hit, evidence.client_repeats
     if evidence.fault is not Fault.LOST_WRITE and evidence.changes_again(repeats):
         return Match("the request came again, and changed the data again")
+    for key in hit.after if hit.is_claim and hit.has_written and repeats else ():
+        if evidence.call.after[key] and not evidence.normal_call.after.get(evidence.twin_keys[key]):
+            return Match("the request came again, and was refused by the lock that it had taken itself")
     # A pipeline is sent again as a whole, whichever of its requests meets the fault.
     requests = evidence.operation.requests if evidence.operation else [hit, *repeats]
     again = {
@@ -75,7 +84,10 @@ def client_retry(evidence: Evidence) -> Match | bool:
 
 
 @rule(
-    Level.WARNING, "SCAN returns an element twice", "Where duplicates matter, collect the elements in a set."
+    Level.WARNING,
+    "SCAN returns an element twice",
+    "Where duplicates matter, collect the elements in a set.",
+    is_general=True,
 )
 def scan_duplicate(evidence: Evidence) -> bool:
     """A scan may repeat an element while Redis resizes a table, and the client passes it on."""
@@ -87,6 +99,7 @@ def scan_duplicate(evidence: Evidence) -> bool:
     Level.WARNING,
     "a test relies on an order that Redis does not promise",
     "Sort the result: in the application if its callers need an order, or else in the test.",
+    is_general=True,
 )
 def reply_order(evidence: Evidence) -> bool:
     """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
@@ -104,6 +117,7 @@ def reply_order(evidence: Evidence) -> bool:
     Level.WARNING,
     "a connection error ends the command",
     "If the command should survive this fault, catch the error and retry.",
+    is_general=True,
 )
 def uncaught_disconnect(evidence: Evidence) -> bool:
     """Only under `run`: the output ends with an error about the connection that the fault has broken."""

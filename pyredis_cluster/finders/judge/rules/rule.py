@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import Place
@@ -19,9 +19,9 @@ class Level(Enum):
     """What the match of a rule means."""
 
     ERROR = "error"
-    """A defect in the project's code. It fails the run."""
+    """A defect whose damage or mistake the rule can name. It fails the run."""
     WARNING = "warning"
-    """A risk that comes with the client or its settings."""
+    """A risk, or a failure that may or may not be a bug."""
     DISMISSED = "dismissed"
     """A test failure that is the expected result of the fault. It is only counted."""
 
@@ -29,7 +29,7 @@ class Level(Enum):
 class Match(NamedTuple):
     """The details of a match. `place` is the code to blame, by default the call site that met the fault.
 
-    Errors of one rule with the same `cause` are one finding; by default, those in the same function.
+    Matches of one rule with the same `cause` are one finding; by default, those in the same function.
     """
 
     template: str = ""
@@ -40,6 +40,8 @@ class Match(NamedTuple):
     advice: str = ""
     failure: Failure | None = None
     """The failure to show, if that is not the run's own."""
+    call_site: Place | None = None
+    """The project's line that leads to `place`, if that is in an installed package."""
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""
 
@@ -49,17 +51,29 @@ Check = Callable[[Evidence], Match | bool]
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A pure function of two runs. `outcome` is the field of the JSON report, if the rule determines it."""
+    """A pure function of records. `outcome` is the field of the JSON report, if the rule determines it."""
 
-    name: str
+    check: Check
     level: Level
     title: str
-    advice: str
-    outcome: str
-    description: str
-    check: Check
-    shows_in_test: bool
+    advice: str = ""
+    outcome: str = ""
+    shows_in_test: bool = True
     """Whether the failure of the test is the bug, so that a replay needs no search."""
+    is_general: bool = False
+    """Whether it concerns no particular line, so that its matches are listed together."""
+    formerly: tuple[str, ...] = ()
+    """The rules under which the baselines of earlier versions may list its findings."""
+
+    @property
+    def name(self) -> str:
+        """The name in reports, baselines and comments."""
+        return self.check.__name__
+
+    @property
+    def description(self) -> str:
+        """The text for the manual."""
+        return inspect.getdoc(self.check) or ""
 
     def match(self, evidence: Evidence) -> Match | None:
         """Apply the rule."""
@@ -67,10 +81,6 @@ class Rule:
         return Match() if result is True else result or None
 
 
-def rule(
-    level: Level, title: str, advice: str = "", outcome: str = "", *, shows_in_test: bool = True
-) -> Callable[[Check], Rule]:
-    """A decorator that makes a rule of a function. The manual shows its name and its docstring."""
-    return lambda check: Rule(
-        check.__name__, level, title, advice, outcome, inspect.getdoc(check) or "", check, shows_in_test
-    )
+def rule(level: Level, *texts: Any, **options: Any) -> Callable[[Check], Rule]:
+    """A decorator that makes a rule of a function. Its arguments are the other fields of `Rule`."""
+    return lambda check: Rule(check, level, *texts, **options)

@@ -1,0 +1,107 @@
+"""Users state what they intend, and a report tells them what to change and how to repeat it."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
+
+pytest_plugins = "pytester"
+
+pytestmark = pytest.mark.slow
+
+CRASH = "--redis-fault-kinds=app_crash"
+WORK = "def test_it(plain): app.work(plain)"
+COUNT = """
+def work(r):
+    ABOVE
+    r.incr(
+        "a",
+    ) BEHIND
+    r.expire("a", 60)
+    ELSEWHERE
+"""
+
+
+def commented(where, comment):
+    code = COUNT.replace(where, comment)
+    for other in ("ABOVE", "BEHIND", "ELSEWHERE"):
+        code = code.replace(other, "")
+    return code
+
+
+@pytest.mark.parametrize("where", ["ABOVE", "BEHIND", "ELSEWHERE"])
+def test_a_comment_ignores_a_rule_for_one_statement(search, where):
+    report = search(
+        WORK, CRASH, app=commented(where, "# noqa # pyredis-cluster: ignore[hang, lost_ttl] rare")
+    )
+    is_ignored = where != "ELSEWHERE"
+    assert (report["result"].ret, len(report["ignored"])) == (not is_ignored, is_ignored)
+
+
+@pytest.mark.parametrize(
+    ("rules", "line"),
+    [
+        ("[lost_tll]", "app.py:5: the bug search has no rule 'lost_tll' to ignore. Did you mean lost_ttl?"),
+        ("", "app.py:5: the comment must name a rule*"),
+        ("[hang]", "To accept a finding, add a comment like `# pyredis-cluster: ignore?lost_ttl?` *"),
+    ],
+)
+def test_another_comment_ignores_nothing(search, rules, line):
+    report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: ignore{rules}"))
+    assert report["rules"] == ["lost_ttl"]
+    report["result"].stdout.fnmatch_lines([line])
+
+
+def test_a_marker_leaves_a_test_out(search):
+    suite = f"@pytest.mark.redis_no_bug_search\n{WORK}\ndef test_other(plain): plain.get('a')"
+    report = search(suite, app=commented("ABOVE", ""))
+    assert (report["result"].ret, report["tests"]) == (0, 1)
+    report["result"].stdout.fnmatch_lines(["Not searched: 1 test with the marker redis_no_bug_search."])
+
+
+@pytest.mark.parametrize(
+    ("option", "rules"),
+    [
+        ("--redis-cache-keys=other", ["race_condition", "lost_data"]),
+        ("--redis-cache-keys=page:*", []),
+        ("-oredis_cache_keys=page:*", []),
+    ],
+)
+def test_declared_caches(search, option, rules):
+    app = 'def work(r): old = r.get("page:1") or b""; r.delete("page:1"); r.set("page:1", old + b"x")'
+    suite = 'def test_it(plain): plain.set("page:1", "html"); app.work(plain)'
+    assert search(suite, CRASH + ",concurrent_call", option, app=app)["rules"] == rules
+
+
+def test_a_warning_shows_its_exception_and_why_it_fails(search):
+    app = 'def work(r):\n    with r.lock("a", timeout=9, blocking=False): r.incr("b")'
+    result = search("def test_it(retrying): app.work(retrying)", app=app)["result"]
+    lines = [
+        "warning client_retry: *",
+        "*LockNotOwnedError: * (app.py:4)",
+        "Warnings fail * --redis-fault-kinds.*",
+    ]
+    result.stdout.fnmatch_lines(lines)
+
+
+def test_the_replay_keeps_the_configuration(search):
+    options = (CRASH, "-o", "redis_server_env=MY_URL", "-k", "it", "--rootdir", ".", ".")
+    (finding,) = search(WORK, *options, app=commented("ABOVE", ""))["findings"]
+    words = " ".join(shlex.split(finding["replay"]))
+    assert words == (
+        "pytest test_shop.py::test_it --redis-find-bugs -W error -p pyredis_cluster.testing.plugin"
+        " -o redis_server_env=MY_URL --rootdir . --redis-fault-at=app_crash:expire:1"
+    )
+
+
+@pytest.mark.parametrize(("second", "blamed"), [(("lib:6", "add"), "lib:5"), (("lib:9", "touch"), "app:1")])
+def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second, blamed):
+    callers = [
+        Caller(path=[("app:1", "view")], in_packages=[("lib:1", "wrap"), x])
+        for x in (("lib:5", "add"), second)
+    ]
+    assert (line_to_change(*callers).line, call_site_of(*callers).line) == (blamed, "app:1")
