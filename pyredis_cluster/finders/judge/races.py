@@ -67,10 +67,18 @@ class _Analysis:
             is_declared = all(map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._damaged]))
             if is_declared or (self._is_cache_fill and self._is_surely_cache):
                 return None
-            is_harmful = self._has_damage and not (self._is_cache_fill or self._is_repeated_delete)
+            is_idiom = self._is_cache_fill or self._is_repeated_delete
+            is_harmful = (
+                not is_idiom
+                and self._has_damage
+                and (self._must_be_atomic(*pair) or self._loses_write or self._has_crashed(self._call))
+            )
             return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap, is_harmful)
         if self._stale and (self._has_crashed(self._call) or self._has_impossible_result):
-            return Race(Pattern.TORN_READ, self._stale[-1], self._rest[-1], self._damaged, self._overlap)
+            is_harmful = _is_crash(self._call) or not isinstance(self._call.result, Response)
+            return Race(
+                Pattern.TORN_READ, self._stale[-1], self._rest[-1], self._damaged, self._overlap, is_harmful
+            )
         done, left = ([x for x in part if x.effect is Effect.CHANGE] for part in (self._before, self._rest))
         if done and left and self._has_crashed(self._other):
             return Race(Pattern.HALF_WRITTEN, done[-1], left[0], self._damaged, self._overlap)
@@ -200,15 +208,38 @@ class _Analysis:
                 return True
         return not any(map(self._has_outcomes_of, serial))
 
+    def _must_be_atomic(self, read: Sent, write: Sent) -> bool:
+        """Whether code races with itself, or despite WATCH. Different operations may be meant to overlap."""
+        other = 1 - self._overlap.paused
+        theirs = set(
+            map(_code_of, (*self._other.requests, *self._overlap.serial[other][0].calls[other].requests))
+        )
+        guards = [x.command for x in self._before if x.command in ("watch", "unwatch", "exec")]
+        return {_code_of(read), _code_of(write)} <= theirs or guards[-1:] == ["watch"]
+
+    @property
+    def _loses_write(self) -> bool:
+        """Whether a key that the call has read and written ends as if the other call had never changed it."""
+        read = {key for sent in self._stale for key in sent.keys}
+        written = {key for sent in self._rest if sent.effect is Effect.CHANGE for key in sent.keys}
+        return any(
+            is_like(
+                content_of(self._final(self._run, key)),
+                [content_of(x.after.get(key)) for x in self._as_first],
+            )
+            for key in (read & written).intersection(self._damaged)
+        )
+
     def _has_crashed(self, call: Call) -> bool:
         serial = [each for runs in self._overlap.serial for run in runs for each in run.calls]
         return _is_crash(call) and not any(map(_is_crash, serial))
 
     @property
     def _has_impossible_result(self) -> bool:
-        """Whether a call that only reads returns more than a mixture of the old and the new state."""
+        """Whether a call that only reads returns a wrong answer. A collection may mix old and new parts."""
         call, serial = self._call, (self._as_first, self._as_second)
-        if call.error or any(sent.is_write for each in (call, *self._as_first) for sent in each.requests):
+        writes = any(sent.is_write for each in (call, *self._as_first) for sent in each.requests)
+        if writes or call.error or isinstance(call.result, tuple | Composite):
             return False
         known = set(leaves_of(tuple(each.result for calls in serial for each in calls)))
         repeated = [set(leaves_of(run.calls[self._overlap.paused].result)) for run in self._overlap.runs]
@@ -235,6 +266,11 @@ def _answer_of(call: Call) -> Value:
     if isinstance(outcome := _outcome_of(call), Response):
         return outcome.status
     return outcome if call.error or outcome is None or type(outcome) is bool else "a value"
+
+
+def _code_of(sent: Sent) -> object:
+    """The innermost line alone may be that of a thin wrapper around the command."""
+    return sent.command, *sent.caller.path[-2:], *sent.caller.in_packages
 
 
 def _contents_of(value: Value) -> set[Value]:

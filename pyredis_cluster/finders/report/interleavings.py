@@ -34,7 +34,9 @@ def _name_of(call: Call, keys: Collection[bytes]) -> str:
     caller = max(
         call.requests, key=lambda x: (bool(x.caller.source), any(key in keys for key in x.keys))
     ).caller
-    return caller.called.partition("::")[2].rpartition("<locals>.")[2] or "call"
+    names = [function.partition("::")[2] for _, function in caller.path] or ["call"]
+    # An inner function is usually the wrapper of a decorator.
+    return next((name for name in names if "<locals>" not in name), names[-1].rpartition(".")[2])
 
 
 def columns_of(

@@ -434,7 +434,7 @@ def test_the_marker(pytester, workers):
     result.stdout.fnmatch_lines_random(
         [
             "fails when the reply to request 1, `INCRBY paid 1` (test_shop.py:20), is lost: *sent it again",
-            "  replay: pytest test_shop.py::test_pay --redis-fault-at=lost_reply:incrby:1",
+            "  replay: *pytest test_shop.py::test_pay -W error * --redis-fault-at=lost_reply:incrby:1",
             "fails when the reply to request 1, `INCRBY paid 1` (test_shop.py:26), is lost: *sent it again",
             "  wrong result at test_shop.py:46:",
             "redis_faults: there is no kind of fault 'crash'; choose from lost_request, *",
