@@ -12,6 +12,7 @@ pytest_plugins = "pytester"
 pytestmark = pytest.mark.slow
 
 TASKS = Path(__file__).parent.parent / "docs/tasks"
+RACES = ["--redis-find-bugs", "--redis-fault-kinds=concurrent_call"]
 
 
 def steady_lines(text: str) -> list[str]:
@@ -25,7 +26,8 @@ def steady_lines(text: str) -> list[str]:
         ("cluster-check.md", ["--redis-cluster-check"]),
         ("hosted-redis.md", ["--redis-check-for", "elasticache-serverless"]),
         ("faults-at-every-request.md", []),
-        ("race-conditions.md", ["--redis-find-bugs", "--redis-fault-kinds=concurrent_call"]),
+        ("finding-bugs.md", ["-oredis_server_env=REDIS_URL", *RACES]),
+        ("race-conditions.md", RACES),
     ],
 )
 @pytest.mark.long
@@ -40,6 +42,7 @@ def test_the_report_and_the_examples(pytester: pytest.Pytester, page: str, optio
             (test,) = [value for name, value in names.items() if name.startswith("test_")]
             test()
     result = pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *options)
-    (report,) = re.findall(r"```text\n(.*?)```", text, re.DOTALL)
+    report, *_ = re.findall(r"```text\n(.*?)```", text, re.DOTALL)
     assert result.ret == 1
-    assert "\n".join(steady_lines(report)) in "\n".join(steady_lines(result.stdout.str()))
+    output = result.stdout.str().replace("python -m pytest", "pytest").replace(" -p no:asyncio", "")
+    assert "\n".join(steady_lines(report)) in "\n".join(steady_lines(output))

@@ -12,6 +12,8 @@ from pyredis_cluster.finders.plan.pauses import pauses_of
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
 
+_ROUNDS: Final = 3
+"""A race must show so often, because a random choice between two values easily repeats itself."""
 NOT_SERIAL: Final = Obstacle(
     "their two calls fail or hang even one after the other",
     "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
@@ -36,7 +38,7 @@ async def find_race(
     async def confirmed(paused: int, pause: int) -> Race | None:
         # Serial runs before and after each overlapping one show what is random, or depends on the time.
         runs: list[Run] = []
-        for _ in range(2):
+        for _ in range(_ROUNDS):
             async with stage.played([paused] * pause + [1 - paused]) as play:
                 runs.append(play.run)
             if play.is_stuck or (len(serial[0]) > 1 and not race_in(Overlap(paused, runs, serial), caches)):
