@@ -67,7 +67,7 @@ class _Analysis:
             is_declared = all(map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._damaged]))
             if is_declared or (self._is_cache_fill and self._is_surely_cache):
                 return None
-            is_idiom = self._is_cache_fill or self._is_repeated_delete
+            is_idiom = self._is_cache_fill or self._has_only_come_late
             is_harmful = (
                 not is_idiom
                 and self._has_damage
@@ -188,12 +188,13 @@ class _Analysis:
         )
 
     @property
-    def _is_repeated_delete(self) -> bool:
-        """Whether the call has only repeated the other's work without effect, and hands nothing out."""
-        is_missing = _answer_of(self._as_second[0]) == HTTPStatus.NOT_FOUND
-        is_empty = self._call.result is None or (is_missing and _answer_of(self._call) != HTTPStatus.OK)
-        has_changed = any(sent.has_written for sent in self._rest)
-        return is_empty and not has_changed and any(map(self._has_data_of, self._overlap.serial))
+    def _has_only_come_late(self) -> bool:
+        """Whether the data is right, and the call reports the conflict or has no further effect."""
+        call, is_missing = self._call, _answer_of(self._as_second[0]) == HTTPStatus.NOT_FOUND
+        is_empty = call.result is None or (is_missing and _answer_of(call) != HTTPStatus.OK)
+        is_idle = is_empty and not any(sent.has_written for sent in self._rest)
+        has_noticed = call.error is not None and not call.crash
+        return (is_idle or has_noticed) and any(map(self._has_data_of, self._overlap.serial))
 
     @property
     def _has_damage(self) -> bool:

@@ -30,7 +30,8 @@ def lost_script(evidence: Evidence) -> Match | bool:
     else:  # A later test may load the script for a client of its own.
         own = [sent for sent in run.requests if sent.connection == refused.connection]
         nearby = own[max(own.index(refused) - 1, 0) :]
-    is_loaded = any(sent.command in ("script-load", "script-exists") for sent in nearby)
+    sha = refused.words[0][1].lower()
+    is_loaded = any(x.command.startswith("script-") and sha in (x.reply, *x.words[0]) for x in nearby)
     is_repeated = any(
         sent.digest == refused.digest and sent.reply != _NOSCRIPT for sent in run.requests[refused.number :]
     )
