@@ -8,14 +8,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.points import (
-    DIFFERING,
-    Obstacle,
-    Point,
-)
-from pyredis_cluster.finders.record.failures import (
-    Failure,
-)
+from pyredis_cluster.finders.points import DIFFERING, Obstacle, Point
+from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import Suspect, Tally
 

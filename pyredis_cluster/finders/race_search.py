@@ -20,12 +20,17 @@ NOT_SERIAL: Final = Obstacle(
 )
 
 
-async def find_race(
-    stage: Stage, pausable: Sequence[int], usual: Mapping[int, Call], caches: Caches
-) -> Race | None:
+async def find_races(
+    stage: Stage,
+    pausable: Sequence[int],
+    usual: Mapping[int, Call],
+    caches: Caches,
+    found: dict[object, Race],
+) -> None:
     """Pause each of the `pausable` calls wherever the other can matter. Raises NotReachedError.
 
-    `usual` has the records of those calls that the test has made on the stage's data.
+    `usual` has the records of those calls that the test has made on the stage's data. New races are added to
+    `found`, by their identity. All are needed, because the user may have accepted the first.
     """
     serial: list[list[Run]] = [[], []]
 
@@ -35,27 +40,28 @@ async def find_race(
                 _check_serial(play, first, usual.get(first))
                 serial[first].append(play.run)
 
+    def new_race(paused: int, runs: list[Run]) -> Race | None:
+        race = race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))), caches)
+        return race if race and race.identity not in found else None
+
     async def confirmed(paused: int, pause: int) -> Race | None:
         # Serial runs before and after each overlapping one show what is random, or depends on the time.
         runs: list[Run] = []
         for _ in range(_ROUNDS):
             async with stage.played([paused] * pause + [1 - paused]) as play:
                 runs.append(play.run)
-            if play.is_stuck or (len(serial[0]) > 1 and not race_in(Overlap(paused, runs, serial), caches)):
+            if play.is_stuck or (len(serial[0]) > 1 and not new_race(paused, runs)):
                 return None
             await run_serially()
-            if not race_in(Overlap(paused, runs, serial), caches):
-                return None
-        return race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))), caches)
+            if not (race := new_race(paused, runs)):
+                break
+        return race
 
     await run_serially()
-    doubtful = None
     for paused in pausable:
         for pause in pauses_of(paused, serial[paused][0], serial[1 - paused][0]):
-            if (race := await confirmed(paused, pause)) and race.is_harmful:
-                return race
-            doubtful = doubtful or race
-    return doubtful
+            if race := await confirmed(paused, pause):
+                found[race.identity] = race
 
 
 def _check_serial(play: Play, first: int, usual: Call | None) -> None:

@@ -12,7 +12,8 @@ from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lost_data import derived_at
-from pyredis_cluster.finders.judge.rules import RULES, judge, recovery
+from pyredis_cluster.finders.judge.rules import judge, recovery
+from pyredis_cluster.finders.judge.rules.rule import Level
 from pyredis_cluster.finders.plan.calls import (
     crash_steps,
     overwrite_steps,
@@ -32,17 +33,12 @@ from pyredis_cluster.finders.plan.order import (
 )
 from pyredis_cluster.finders.plan.steps import Step, Test, function_of
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_of
-from pyredis_cluster.finders.points import (
-    Obstacle,
-    Point,
-)
+from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.cases import case_of
 from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.results import Case, Results
-from pyredis_cluster.finders.report.texts import (
-    quoted,
-)
+from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.server import errors as node_errors
 
 _SETTLED: Final = Obstacle("because they repeat a settled case")
@@ -184,7 +180,7 @@ class Search(Engine[Case]):
             self.results.unrepeatable.append(
                 f"{test.name or 'the command'}: {quoted(run, run.failure.headline)}"
             )
-            is_most = len(self.unrepeatable) > min(max(len(self._normal) / 2, 2), len(self._tests) - 1)
+            is_most = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
             if is_most and _SPOILED not in self.results.errors:
                 self.results.errors.append(_SPOILED)
         return run
@@ -214,7 +210,10 @@ class Search(Engine[Case]):
         return None
 
     async def shows_again(self, suspect: Case, step: Step, run: Run, execute: Execute) -> bool:
-        return bool(run.hit) and RULES[suspect.rule] in dict(judge(await self._evidence(step, run, execute)))
+        return bool(run.hit) and any(
+            rule.name == suspect.rule and (match.is_proven or suspect.level != Level.ERROR.value)
+            for rule, match in judge(await self._evidence(step, run, execute))
+        )
 
     async def _evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
         """The evidence of a run, with any further runs that its verdict needs."""
@@ -237,9 +236,9 @@ class Search(Engine[Case]):
         """The follow-up run that a verdict needs, after a value that identifies its question."""
         test, point = step.test, step.point
         trial = Trial(test, point, self.limit_s(test, step), is_follow_up=True)
-        if recovery.no_recovery.match(evidence):
+        if recovery.no_recovery.matches(evidence):
             return test, trial._replace(point=None)
-        if match := recovery.dead_listener.match(evidence):
+        for match in recovery.dead_listener.matches(evidence):
             return (test, point.fault, match.place), trial
         if point.fault is Fault.REORDERED and evidence.failure and evidence.hit.command.endswith("scan"):
             return (test, point), trial

@@ -14,16 +14,8 @@ from pyredis_cluster.finders.judge.evidence import is_resent
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.sampling import points_of, sample
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.points import (
-    DIFFERING,
-    WAITS_FOR_REPLICA,
-    Obstacle,
-    Point,
-)
-from pyredis_cluster.finders.record.failures import (
-    Failure,
-    Verdict,
-)
+from pyredis_cluster.finders.points import DIFFERING, WAITS_FOR_REPLICA, Obstacle, Point
+from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.results import Suspect, Tally
 from pyredis_cluster.finders.report.texts import (

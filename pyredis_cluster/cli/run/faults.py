@@ -11,13 +11,8 @@ from pyredis_cluster.cli.run.runner import InterruptedRunError, Runner
 from pyredis_cluster.cli.run.suite import Suite, run_once
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import (
-    Point,
-)
-from pyredis_cluster.finders.report.texts import (
-    condition_of,
-    listener_text,
-)
+from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.report.texts import condition_of, listener_text
 from pyredis_cluster.finders.strict import Campaign
 
 

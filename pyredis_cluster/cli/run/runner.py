@@ -20,14 +20,8 @@ from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.points import (
-    Point,
-)
-from pyredis_cluster.finders.record.failures import (
-    Failure,
-    Verdict,
-    without_varying,
-)
+from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.record.failures import Failure, Verdict, without_varying
 from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.values import ErrorReply

@@ -11,10 +11,7 @@ from pyredis_cluster.finders.faults import Fault, When
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import is_like
 from pyredis_cluster.finders.project import Role
-from pyredis_cluster.finders.record.failures import (
-    Failure,
-    Verdict,
-)
+from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Break, Call, Listener, Run, Sent
 
 POPS: Final = ("pop", "popmin", "popmax")

@@ -10,9 +10,7 @@ from typing import Final
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.points import (
-    Point,
-)
+from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
 

@@ -40,6 +40,11 @@ class Race(NamedTuple):
     is_harmful: bool = True
     """False if the same requests also occur in code that is correct, such as a cache."""
 
+    @property
+    def identity(self) -> object:
+        """What the repetitions of a race have in common."""
+        return self.is_harmful, _code_of(self.first), _code_of(self.second)
+
 
 def race_in(overlap: Overlap, caches: Caches) -> Race | None:
     """The race that each of the overlapping runs shows, if there is one."""
@@ -215,7 +220,8 @@ class _Analysis:
         theirs = set(
             map(_code_of, (*self._other.requests, *self._overlap.serial[other][0].calls[other].requests))
         )
-        guards = [x.command for x in self._before if x.command in ("watch", "unwatch", "exec")]
+        earlier = [x for x in self._before if x.connection == write.connection and x.number < read.number]
+        guards = [x.command for x in earlier if x.command in ("watch", "unwatch", "exec")]
         return {_code_of(read), _code_of(write)} <= theirs or guards[-1:] == ["watch"]
 
     @property

@@ -6,9 +6,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pyredis_cluster.finders.faults import Trait, When
-from pyredis_cluster.finders.points import (
-    Point,
-)
+from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Call, Run, Sent
 
 

@@ -226,7 +226,7 @@ class Run:
     has_own_faults: bool = False
     """In a normal run, whether the test itself has injected a fault, caused a failover or moved a slot."""
     second_call: SecondCall = SecondCall()  # noqa: RUF009
-    overlap: Overlap | None = None
+    overlaps: tuple[Overlap, ...] = ()
 
     @property
     def hit(self) -> Sent | None:

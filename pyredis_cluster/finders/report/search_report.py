@@ -17,11 +17,7 @@ from pyredis_cluster.finders.judge.rules.rule import Level
 from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import Case, Results
-from pyredis_cluster.finders.report.texts import (
-    CACHED_RESULTS,
-    NO_REQUESTS,
-    notes_on,
-)
+from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, notes_on
 from pyredis_cluster.printable import printable
 
 _MOST_LINES: Final = 6
@@ -33,6 +29,7 @@ _OUTDATED: Final = (
     "The baseline is from an older version. Until you update it, some errors are only warnings."
 )
 _OF_REQUESTS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
+_OF_CACHES: Final = ("race_condition", "lost_data", "swallowed_error")
 _OF_UNCHECKED: Final = ("function", "kind", "reason", "advice")
 _PUBLIC: Final = (
     *("level", "rule", "outcome", "site", "function", "test", "point"),
@@ -69,8 +66,8 @@ class Report:
         self._closing: list[str] = []
         self.failures = {_heading(each[0]): self._block(each) for each in self._findings if each[0].fails}
         """The title and text of each reason for the exit code 1."""
-        if results.errors or not results.tried:
-            title = "the search is incomplete" if results.errors else "no fault was tried"
+        if results.errors or not results.tried or len(results.unrepeatable) >= results.tests:
+            title = "the search is incomplete" if results.errors or results.tried else "no fault was tried"
             self.failures[title] = "\n".join(results.errors or self._notes())
 
     def save(self, json_path: Path | None, baseline: Baseline) -> None:
@@ -179,11 +176,12 @@ class Report:
         yield from sorted(self._results.wrong_comments)
         for case, *_ in self._findings[:1]:
             if case.function:
-                yield f"To accept a finding, add a comment like `{COMMENT.format(case.rule)}` to its line."
+                yield f"To accept a finding, add `{COMMENT.format(case.rule)}` to the reported line."
             else:
                 yield f"To accept these findings, use {prefix}baseline FILE with {prefix}baseline-update."
-            marker = "" if self._for_run else " To leave a test out, mark it with redis_no_bug_search."
-            yield f"To declare keys as caches, use {prefix}cache-keys PATTERN.{marker}"
+            yield from [] if self._for_run else ["To leave a test out, mark it with redis_no_bug_search."]
+        if any(case.rule in _OF_CACHES for case, *_ in self._findings):
+            yield f"If the keys are only a cache, declare them with {prefix}cache-keys PATTERN."
         if any(case.level == Level.WARNING.value and _heading(case) in self.failures for case in failing):
             yield (
                 f"Warnings fail this run, because of {self._strict_option}."

@@ -12,9 +12,7 @@ from _pytest.runner import runtestprotocol
 
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import (
-    Point,
-)
+from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
 from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place

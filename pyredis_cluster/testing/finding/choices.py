@@ -10,19 +10,11 @@ from typing import Any
 import pytest
 
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.faults import (
-    SEARCH_KINDS,
-    split_kinds,
-)
+from pyredis_cluster.finders.faults import SEARCH_KINDS, split_kinds
 from pyredis_cluster.finders.names import NAMES
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import (
-    Point,
-    parse_point,
-)
-from pyredis_cluster.finders.record.failures import (
-    AllowedErrors,
-)
+from pyredis_cluster.finders.points import Point, parse_point
+from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.testing.finding.options import is_search
 from pyredis_cluster.testing.fixtures.ini_values import configured_path, option_path, text_of
 

@@ -17,7 +17,7 @@ from pyredis_cluster.finders.inject.stage import Stage
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle
-from pyredis_cluster.finders.race_search import NOT_SERIAL, find_race
+from pyredis_cluster.finders.race_search import NOT_SERIAL, find_races
 from pyredis_cluster.finders.record.gates import GATE, gated
 from pyredis_cluster.finders.record.runs import Call, Overlap
 from pyredis_cluster.finders.record.spans import Span
@@ -53,10 +53,10 @@ class PairTracer(Tracer):
         self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
         self._searching: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
-        self.race: Race | None = None
+        self.races: dict[object, Race] = {}
         self.own_error: Exception | None = None
-        self.stopped: BaseException | None = None
-        """With `keeps_stack`, an exception from where the paused call was about to go on."""
+        self.stopped: tuple[Race, BaseException] | None = None
+        """With `keeps_stack`, a race, and an exception from where its paused call was about to go on."""
 
     @contextlib.contextmanager
     def tracing(self) -> Iterator[None]:
@@ -132,15 +132,13 @@ class PairTracer(Tracer):
             stage.reset = partial(self._reset_to, start)
             try:
                 usual = {number: call for number, call in enumerate(self._pair) if call is start}
-                race = await find_race(stage, range(len(starts)), usual, self._caches)
+                await find_races(stage, range(len(starts)), usual, self._caches, self.races)
             except NotReachedError as error:
-                race, obstacle = None, error.obstacle
-            if race is not None:
-                self.race = race
-                self.stopped = await _stop_in(stage, race.overlap) if self._keeps_stack else None
-                if race.is_harmful:
-                    break
-        return None if self.race else obstacle
+                obstacle = error.obstacle
+            if self._keeps_stack and self.races and not self.stopped:
+                race = max(self.races.values(), key=lambda each: each.is_harmful)
+                self.stopped = (race, stop) if (stop := await _stop_in(stage, race.overlap)) else None
+        return obstacle
 
 
 async def _stop_in(stage: Stage, overlap: Overlap) -> BaseException | None:

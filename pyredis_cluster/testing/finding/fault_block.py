@@ -10,23 +10,11 @@ from typing import Any
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import Trial
-from pyredis_cluster.finders.faults import (
-    KINDS,
-    OUTAGE_S,
-    checked_kinds,
-)
+from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import BUDGET, Choice
-from pyredis_cluster.finders.points import (
-    Point,
-    parse_point,
-)
-from pyredis_cluster.finders.record.failures import (
-    AllowedErrors,
-    Failure,
-    TookTooLong,
-    Verdict,
-)
+from pyredis_cluster.finders.points import Point, parse_point
+from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong, Verdict
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.time_limit import ended_after

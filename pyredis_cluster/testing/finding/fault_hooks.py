@@ -12,19 +12,10 @@ from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import (
-    Point,
-)
-from pyredis_cluster.finders.record.failures import (
-    AllowedErrors,
-)
+from pyredis_cluster.finders.points import Point
+from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.report.texts import (
-    NO_REQUESTS,
-    condition_of,
-    listener_text,
-    notes_on,
-)
+from pyredis_cluster.finders.report.texts import NO_REQUESTS, condition_of, listener_text, notes_on
 from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint

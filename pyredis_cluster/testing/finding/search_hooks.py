@@ -74,7 +74,7 @@ class SearchHooks:
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
-        """Record the requests of a test. One with the marker has its own runs."""
+        """Record the requests of a test. One with the marker `redis_faults` has its own runs."""
         is_excluded = item.get_closest_marker(NO_SEARCH) is not None
         self._excluded += is_excluded and self._attempts.current is None
         if is_excluded or self._attempts.current is not None or self._forked.is_in_child:

@@ -19,21 +19,13 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import (
-    Obstacle,
-)
+from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
-from pyredis_cluster.finders.record.failures import (
-    AllowedErrors,
-    Failure,
-    TookTooLong,
-)
+from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.report.interleavings import race_text
-from pyredis_cluster.finders.report.texts import (
-    quoted,
-)
+from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.search import Request
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
@@ -110,21 +102,23 @@ class SearchRuns:
         def watching(*_: object) -> Iterator[None]:
             with pair.tracing():
                 yield
-            if pair.stopped and pair.race:
-                self._has_debugged = True
-                _debug(item.config, quoted(trial.test.run, race_text(pair.race)), pair.stopped)
+            if pair.stopped:
+                (race, stop), self._has_debugged = pair.stopped, True
+                _debug(item.config, quoted(trial.test.run, race_text(race)), stop)
 
         duration_s = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching)).run.duration_s
         if pair.own_error is not None:
             raise pair.own_error
         injection = Injection(
-            trial.point, None if pair.obstacle else trial.calls[0].requests[0], pair.obstacle
+            trial.point,
+            None if pair.obstacle and not pair.races else trial.calls[0].requests[0],
+            pair.obstacle,
         )
         return Run(
             injection=injection,
             duration_s=duration_s,
             passwords=passwords,
-            overlap=pair.race.overlap if pair.race else None,
+            overlaps=tuple(race.overlap for race in pair.races.values()),
         )
 
     @contextlib.contextmanager

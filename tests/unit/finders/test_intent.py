@@ -47,13 +47,23 @@ def test_a_comment_ignores_a_rule_for_one_statement(search, where):
     [
         ("[lost_tll]", "app.py:5: the bug search has no rule 'lost_tll' to ignore. Did you mean lost_ttl?"),
         ("", "app.py:5: the comment must name a rule*"),
-        ("[hang]", "To accept a finding, add a comment like `# pyredis-cluster: ignore?lost_ttl?` *"),
+        ("[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
     ],
 )
 def test_another_comment_ignores_nothing(search, rules, line):
     report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: ignore{rules}"))
     assert report["rules"] == ["lost_ttl"]
     report["result"].stdout.fnmatch_lines([line])
+
+
+def test_an_accepted_race_does_not_hide_another_in_the_same_call(search):
+    app = """
+    def view(r): r.set("views", int(r.get("views") or 0) + 1)  # pyredis-cluster: ignore[race_condition]
+    def pay(r): r.set("paid", int(r.get("paid") or 0) + 1)
+    def work(r): view(r); pay(r)
+    """
+    (finding,) = search(WORK, "--redis-fault-kinds=concurrent_call", app=app)["findings"]
+    assert (finding["level"], finding["function"]) == ("error", "pay")
 
 
 def test_a_marker_leaves_a_test_out(search):

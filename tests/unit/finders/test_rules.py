@@ -44,7 +44,7 @@ def run_of(script, point=None, *, raises=None, returns=None, missed=None, caller
     `> CODE` is an error reply.
     """
     data, requests, trips = {b"kept": KeyState("string", items=((b"value", None),))}, [], []
-    connection = 0
+    connection, data[b"timed"] = 0, data[b"kept"]._replace(has_ttl=True)
     for text, _, code in (each.partition(" > ") for each in script.split("; ")):
         command, key, *value = text.strip("+!").encode().split()
         connection += text.startswith("+")
@@ -114,10 +114,16 @@ SERIAL = [[pair_of("get a; set a 1; get a; set a 2", turns)] for turns in ("0011
 LOST_UPDATE = Overlap(0, [pair_of("get a; get a; set a 1; set a 1", "0110")], SERIAL)
 RELAPSED = {"second_call": SecondCall(CLOSED), **RAISED}
 CASES = [
-    crash("removed_ttl", "set a 1t; set a 2", Fault.NO_FAULT),
-    crash(None, "set a 1t; set a 2t", Fault.NO_FAULT),
+    crash("removed_ttl", "set timed 2", Fault.NO_FAULT),
+    crash(None, "set a 1t; set a 2", Fault.NO_FAULT),
+    crash(None, "set timed 2t", Fault.NO_FAULT),
     case(None, "set a 1t; set a 2; del a -", "lost_request:del:1", "set a 1t; set a 2; del a!"),
-    case("expiry_race", "set a 1t; get a; incr a 2t", "expiry:incr:1", "set a 1t; get a; incr a 1"),
+    case(
+        "expiry_race",
+        "set a 1t; get a; get b; incr a 2t",
+        "expiry:incr:1",
+        "set a 1t; get a; get b; incr a 1",
+    ),
     case(None, "set a 1t; incr a 2t", "expiry:incr:1", "set a 1t; incr a 1"),
     case("lost_script", "evalsha a", "script_flush:evalsha:1", "evalsha a > NOSCRIPT"),
     case(None, "evalsha a", "script_flush:evalsha:1", "evalsha a > NOSCRIPT; script-load a; evalsha a"),
@@ -126,7 +132,7 @@ CASES = [
     case("swallowed_error", *PUSH, usual="id-a", returns="id-b", repetition="id-c", **FAILED),
     case("error_reported", *PUSH, usual="id-a", returns=False, repetition="id-c", **FAILED),
     case("swallowed_error", *PUSH, usual=("a", 450), returns=("a", 450), **FAILED),
-    case("race_condition", "get a", "concurrent_call:get:1", "get a", overlap=LOST_UPDATE),
+    case("race_condition", "get a", "concurrent_call:get:1", "get a", overlaps=[LOST_UPDATE]),
     crash("lost_data", "del kept -; set b value"),
     crash(None, "del kept -; set b other"),
     crash(None, "set b value; del kept -"),

@@ -18,9 +18,7 @@ from pyredis_cluster.finders.inject.shard import Shard
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.sampling import points_of, sample
 from pyredis_cluster.finders.points import Moment, parse_point
-from pyredis_cluster.finders.record.runs import (
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Sent
 from pyredis_cluster.finders.report.timeline import short_story
 from pyredis_cluster.testing.finding.fault_block import injecting
 

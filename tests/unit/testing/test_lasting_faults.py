@@ -20,10 +20,7 @@ from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.sampling import points_of
 from pyredis_cluster.finders.points import parse_point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import (
-    Injection,
-    Run,
-)
+from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report import texts
 from pyredis_cluster.finders.report.texts import listener_text
 from pyredis_cluster.finders.strict import Campaign

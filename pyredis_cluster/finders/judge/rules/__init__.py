@@ -23,7 +23,7 @@ RULES: Final = {rule.name: rule for rule in (*_DEFECTS, *_EXPLANATIONS)}
 
 def judge(evidence: Evidence) -> list[tuple[Rule, Match]]:
     """All defects that match, or else the first other rule. Only a passed test can match none."""
-    explanations = ((rule, match) for rule in _EXPLANATIONS if (match := rule.match(evidence)))
-    return [(rule, match) for rule in _DEFECTS if (match := rule.match(evidence))] or [
+    explanations = ((rule, match) for rule in _EXPLANATIONS for match in rule.matches(evidence))
+    return [(rule, match) for rule in _DEFECTS for match in rule.matches(evidence)] or [
         *islice(explanations, 1)
     ]

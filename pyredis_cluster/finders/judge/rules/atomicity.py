@@ -28,21 +28,20 @@ def _between(first: Sent, second: Sent, template: str, *facts: object, **details
 
 
 @rule(Level.ERROR, "race condition", "Use one atomic command, WATCH with MULTI, or a script.", "wrong_result")
-def race_condition(evidence: Evidence) -> Match | bool:
+def race_condition(evidence: Evidence) -> Iterator[Match]:
     """Two overlapping calls produce a result that is impossible when they run one after the other.
 
     It is a warning if no write is lost and nothing is handed out twice.
     """
-    if (race := evidence.run.overlap and race_in(evidence.run.overlap, evidence.caches)) is None:
-        return False
-    return _between(race.first, race.second, "{}", race, advice=fix_for(race), is_proven=race.is_harmful)
+    for race in filter(None, (race_in(overlap, evidence.caches) for overlap in evidence.run.overlaps)):
+        yield _between(race.first, race.second, "{}", race, advice=fix_for(race), is_proven=race.is_harmful)
 
 
 @rule(Level.ERROR, "a crash loses data", "Do both writes in one MULTI or script.", "wrong_result")
-def lost_data(evidence: Evidence) -> Match | bool:
+def lost_data(evidence: Evidence) -> Iterator[Match]:
     """A call removes data with one request, and stores it with a later one. Caches do not count."""
     if evidence.fault is not Fault.APP_CRASH:
-        return False
+        return
     is_traced = evidence.is_traced
     for remover, storer, key, element in losses(
         evidence.call, evidence.normal_call, evidence.caches, knows_call=is_traced
@@ -50,10 +49,9 @@ def lost_data(evidence: Evidence) -> Match | bool:
         seen = ("{0} of {1}" if element else "{1}") + " is lost: {2} has run, but {3} has not"
         is_move = remover.command.endswith(("lpop", "rpop")) and storer.command.endswith("push")
         advice = "Move the element with LMOVE." * is_move
-        return _between(
+        yield _between(
             remover, storer, seen, element, key, remover, storer, advice=advice, is_proven=is_traced
         )
-    return False
 
 
 @rule(
@@ -63,15 +61,14 @@ def lost_data(evidence: Evidence) -> Match | bool:
     "lost_ttl",
     shows_in_test=False,
 )
-def lost_ttl(evidence: Evidence) -> Match | bool:
+def lost_ttl(evidence: Evidence) -> Iterator[Match]:
     """A call writes a key and sets its TTL with a later request. The fault comes in between."""
     if evidence.is_cut_short:
-        return False
+        return
     call, late = evidence.call, dict(_late_ttls(evidence))
     for key, state in call.after.items():
         if _is_permanent(state) and (requests := late.get(evidence.twin_keys[key])):
-            return _between(*requests, "{} is left without a TTL", key)
-    return False
+            yield _between(*requests, "{} is left without a TTL", key)
 
 
 def _late_ttls(evidence: Evidence) -> Iterator[tuple[bytes, tuple[Sent, Sent]]]:
@@ -101,16 +98,19 @@ def _is_permanent(state: KeyState | None) -> bool:
     "lost_ttl",
 )
 def removed_ttl(evidence: Evidence) -> Match | bool:
-    """SET or MSET overwrites a key that has a TTL, so the key never expires. This needs no fault."""
-    hit = evidence.hit
-    for key, state in hit.before.items() if evidence.fault is Fault.NO_FAULT else ():
+    """A command such as SET overwrites a key that had a TTL before the call, so the key never expires."""
+    hit, call = evidence.hit, evidence.call
+    for key in hit.before if evidence.fault is Fault.NO_FAULT else ():
+        olds = [hit.before[key], call.before[key]] if evidence.is_traced else [hit.before[key]]
         if (
-            state
-            and state.has_ttl
+            all(old and old.has_ttl for old in olds)
             and _is_permanent(hit.after[key])
-            and _is_permanent(evidence.call.after[key])
+            and _is_permanent(call.after[key])
         ):
-            return Match("{} no longer has a TTL", (key,), is_proven=evidence.is_traced)
+            # A package may have been asked for a key without a TTL.
+            return Match(
+                "{} no longer has a TTL", (key,), is_proven=evidence.is_traced and not hit.caller.in_packages
+            )
     return False
 
 
@@ -125,7 +125,8 @@ def removed_ttl(evidence: Evidence) -> Match | bool:
 def expiry_race(evidence: Evidence) -> Match | bool:
     """A call reads a key, which then expires. The call crashes, or recreates part of it without a TTL."""
     hit, call, twin = evidence.hit, evidence.call, evidence.twin
-    check = next((sent for sent in reversed(call.requests) if sent.number < hit.number and sent.before), None)
+    earlier = [sent for sent in reversed(call.requests) if sent.number < hit.number and sent.before]
+    check = max(earlier, key=lambda sent: not sent.before.keys().isdisjoint(hit.keys), default=None)
     if evidence.fault is not Fault.EXPIRY or twin is None or check is None or check.effect is not Effect.READ:
         return False
     checked = [key for key, state in check.before.items() if state and state.has_ttl]
@@ -134,7 +135,8 @@ def expiry_race(evidence: Evidence) -> Match | bool:
     for key in filter(hit.after.__contains__, checked):
         now, usual = call.after[key], twin.after.get(evidence.twin_keys[key])
         if now and usual and usual.has_ttl and _is_permanent(now) and _is_permanent(hit.after[key]):
-            is_partial = now.size < usual.size or now.type == "string"
+            # After other work, a hash is more likely saved as a whole, and its TTL may not matter.
+            is_partial = now.type == "string" or (now.size < usual.size and check is earlier[0])
             seen = "after {}, {} is created again without a TTL"
             return _between(check, hit, seen, check, key, is_proven=is_partial and evidence.is_traced)
     return False

@@ -6,9 +6,7 @@ from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.evidence import Evidence, lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, rule
 from pyredis_cluster.finders.project import Role
-from pyredis_cluster.finders.record.failures import (
-    Verdict,
-)
+from pyredis_cluster.finders.record.failures import Verdict
 
 
 @rule(Level.DISMISSED, "an option allows the error")

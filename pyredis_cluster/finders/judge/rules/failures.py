@@ -6,9 +6,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.advice import advice_for
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.record.failures import (
-    Verdict,
-)
+from pyredis_cluster.finders.record.failures import Verdict
 
 
 @rule(Level.WARNING, "wrong result", "Handle the fault as the report suggests for its kind.")

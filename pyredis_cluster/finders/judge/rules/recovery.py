@@ -46,6 +46,7 @@ def lost_script(evidence: Evidence) -> Match | bool:
         place,
         cause,
         call_site=refused.caller.place,
+        is_proven=call is None or run.failure is not None,  # The call may have done without the script.
     )
 
 

@@ -9,9 +9,7 @@ from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.comparison import leaves_of
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.record.failures import (
-    Verdict,
-)
+from pyredis_cluster.finders.record.failures import Verdict
 from pyredis_cluster.finders.record.last_error import reads_like_break
 
 _is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
@@ -48,6 +46,10 @@ def script_reload(evidence: Evidence) -> bool:
     failure, hit, requests = evidence.failure, evidence.hit, evidence.run.requests
     if failure is None:
         return False
+    if evidence.fault is Fault.SCRIPT_FLUSH and any(
+        x.command.startswith("script-") for x in requests[: hit.number][-2:]
+    ):
+        return True
     # Each attempt is the requests of one call, with the error that has ended it.
     run, later = evidence.run, evidence.later
     calls = {call for sent in later for call in (run.operation_of(sent), run.call_of(sent)) if call}

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, NamedTuple
 
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import Place
-from pyredis_cluster.finders.record.failures import (
-    Failure,
-)
+from pyredis_cluster.finders.record.failures import Failure
 
 
 class Level(Enum):
@@ -46,7 +44,7 @@ class Match(NamedTuple):
     """False if the code may be meant to behave so. An error is then only a warning."""
 
 
-Check = Callable[[Evidence], Match | bool]
+Check = Callable[[Evidence], Match | bool | Iterator[Match]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,10 +73,12 @@ class Rule:
         """The text for the manual."""
         return inspect.getdoc(self.check) or ""
 
-    def match(self, evidence: Evidence) -> Match | None:
+    def matches(self, evidence: Evidence) -> list[Match]:
         """Apply the rule."""
         result = self.check(evidence)
-        return Match() if result is True else result or None
+        if isinstance(result, bool):
+            return [Match()] * result
+        return [result] if isinstance(result, Match) else list(result)
 
 
 def rule(level: Level, *texts: Any, **options: Any) -> Callable[[Check], Rule]:
