@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.project import CLIENT_LIBRARIES
-from pyredis_cluster.finders.values import attributes_of
+from pyredis_cluster.finders.values import Composite, Value, attributes_of, value_of
 
 _CONTAINERS: Final = (dict, list, set)
 
@@ -28,6 +28,14 @@ def with_own_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[
     """The same call with a copy of each test client, so that it shares no cookies with other calls."""
     arguments = [frameworks.own_copy(each, blocks_loop=blocks_loop) for each in invocation.args]
     return partial(invocation.func, *arguments, **invocation.keywords)
+
+
+def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
+    """The plain attributes of the object whose methods both calls are, if there is one."""
+    if not (one.args and other.args and one.args[0] is other.args[0]) or _is_of_client(one.args[0]):
+        return {}
+    values = {name: value_of(each, 0) for name, each in attributes_of(one.args[0]).copy().items()}
+    return {name: value for name, value in values.items() if not isinstance(value, Composite)}
 
 
 def rewinder_of(invocations: Iterable[partial[Any]]) -> Callable[[], None]:

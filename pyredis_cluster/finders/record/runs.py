@@ -208,6 +208,8 @@ class Overlap(NamedTuple):
     paused: int
     runs: Sequence[Run]
     serial: Sequence[Sequence[Run]]
+    shares_state: bool = False
+    """Whether both calls get the same object and change its attributes. It may not be meant for sharing."""
 
 
 @dataclass(frozen=True, eq=False)

@@ -20,7 +20,7 @@ _WIDTH: Final = 50
 
 def race_text(race: Race) -> str:
     """Describe a race. The paused call is A."""
-    paused, (run, *_), serial = race.overlap
+    paused, (run, *_), serial, _ = race.overlap
     order, own = [paused, 1 - paused], [*race.first.keys, *race.second.keys]
     keys = sorted(race.damaged, key=lambda key: key not in own)
     names = [_name_of(call, own) for call in run.calls]

@@ -12,7 +12,12 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.inject.invocations import invocation_of, rewinder_of, with_own_clients
+from pyredis_cluster.finders.inject.invocations import (
+    invocation_of,
+    rewinder_of,
+    shared_state,
+    with_own_clients,
+)
 from pyredis_cluster.finders.inject.stage import Stage
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import Race
@@ -53,10 +58,16 @@ class PairTracer(Tracer):
         self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
         self._searching: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
-        self.races: dict[object, Race] = {}
+        self._races: dict[object, Race] = {}
+        self._shares_state = False
         self.own_error: Exception | None = None
         self.stopped: tuple[Race, BaseException] | None = None
         """With `keeps_stack`, a race, and an exception from where its paused call was about to go on."""
+
+    @property
+    def overlaps(self) -> tuple[Overlap, ...]:
+        """The records of the races that were found."""
+        return tuple(race.overlap._replace(shares_state=self._shares_state) for race in self._races.values())
 
     @contextlib.contextmanager
     def tracing(self) -> Iterator[None]:
@@ -128,15 +139,20 @@ class PairTracer(Tracer):
     async def _from_each_start(self, stage: Stage) -> Obstacle | None:
         """Search from the data before the later call, and from the data before the earlier one."""
         obstacle, starts = None, list(dict.fromkeys(self._pair))
+        invocations = [self._starts[call].invocation for call in self._pair]
         for start in starts:
             stage.reset = partial(self._reset_to, start)
+            stage.reset()
+            before = shared_state(*invocations)
             try:
                 usual = {number: call for number, call in enumerate(self._pair) if call is start}
-                await find_races(stage, range(len(starts)), usual, self._caches, self.races)
+                await find_races(stage, range(len(starts)), usual, self._caches, self._races)
             except NotReachedError as error:
                 obstacle = error.obstacle
-            if self._keeps_stack and self.races and not self.stopped:
-                race = max(self.races.values(), key=lambda each: each.is_harmful)
+            after = shared_state(*invocations)
+            self._shares_state |= any(after.get(name, value) != value for name, value in before.items())
+            if self._keeps_stack and self._races and not self.stopped:
+                race = max(self._races.values(), key=lambda each: each.is_harmful)
                 self.stopped = (race, stop) if (stop := await _stop_in(stage, race.overlap)) else None
         return obstacle
 

@@ -111,14 +111,14 @@ class SearchRuns:
             raise pair.own_error
         injection = Injection(
             trial.point,
-            None if pair.obstacle and not pair.races else trial.calls[0].requests[0],
+            None if pair.obstacle and not pair.overlaps else trial.calls[0].requests[0],
             pair.obstacle,
         )
         return Run(
             injection=injection,
             duration_s=duration_s,
             passwords=passwords,
-            overlaps=tuple(race.overlap for race in pair.races.values()),
+            overlaps=pair.overlaps,
         )
 
     @contextlib.contextmanager

@@ -217,6 +217,9 @@ def default(r, value): return r.get("a") or (r.set("a", value) and value)
 def pay(r): r.get("paid") or (r.decrby("balance", 10), r.set("paid", 1, ex=60))
 def hold(r): return {"ok": not r.get("seat") and r.set("seat", 1, ex=60)}
 def render(r): return r.get("a") or (r.set("a", new := b"%d" % next(IDS), ex=60) and new)
+class Worker:
+    def __init__(self): self.is_busy = False
+    def pay(self, r, is_busy): self.is_busy = is_busy; pay(r)
 IDS = itertools.count(1)
 def remove(r):
     if not r.exists("todo"): raise LookupError
@@ -232,6 +235,8 @@ def remove(r):
         ("state(r); app.finish(r)", ["state"]),
         ("default(r, b'x'); app.default(r, b'y')", ["default"]),
         ("pay(r)", ["pay"]),
+        ("Worker().pay(r, False)", ["pay"]),
+        ("Worker().pay(r, True)", ["pay?"]),
         ("hold(r)", ["hold"]),
         ("render(r)", ["render?"]),
         ("remove(r)", ["remove?"]),

@@ -34,7 +34,8 @@ def race_condition(evidence: Evidence) -> Iterator[Match]:
     It is a warning if no write is lost and nothing is handed out twice.
     """
     for race in filter(None, (race_in(overlap, evidence.caches) for overlap in evidence.run.overlaps)):
-        yield _between(race.first, race.second, "{}", race, advice=fix_for(race), is_proven=race.is_harmful)
+        is_proven = race.is_harmful and not race.overlap.shares_state
+        yield _between(race.first, race.second, "{}", race, advice=fix_for(race), is_proven=is_proven)
 
 
 @rule(Level.ERROR, "a crash loses data", "Do both writes in one MULTI or script.", "wrong_result")
