@@ -42,8 +42,8 @@ class Race(NamedTuple):
 
     @property
     def identity(self) -> object:
-        """What the repetitions of a race have in common."""
-        return self.is_harmful, _code_of(self.first), _code_of(self.second)
+        """What the repetitions of a race have in common. Of the doubtful races of a pair, one is enough."""
+        return self.is_harmful and (_code_of(self.first), _code_of(self.second))
 
 
 def race_in(overlap: Overlap, caches: Caches) -> Race | None:

@@ -22,7 +22,7 @@ _WAIT_S: Final = 0.9
 """A run has really waited if it takes so much longer than its test may."""
 _MOST_WAITING_S: Final = 30.0
 """A hurried search spends so long on the application's own waits, for each kind."""
-_MOST_PLAYS: Final = 60
+_MOST_PLAYS: Final = 100
 """About how often the calls of a pair may be repeated."""
 
 

@@ -54,7 +54,8 @@ class PairTracer(Tracer):
         self._pair, self._caches, self._keeps_stack = pair, caches, keeps_stack
         self._blocks_loop = any(call.blocks_loop for call in pair)
         self._starts: dict[Call, _Start] = {}
-        self._saving = contextlib.ExitStack()
+        self._cleanup = contextlib.ExitStack()
+        """Undoes the search at the latest when the test ends, since the time limit may abandon its task."""
         self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
         self._searching: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
@@ -71,7 +72,7 @@ class PairTracer(Tracer):
 
     @contextlib.contextmanager
     def tracing(self) -> Iterator[None]:
-        with self._saving, super().tracing():
+        with super().tracing(), self._cleanup:
             yield
 
     def watch(self, span: Span, frame: FrameType) -> Any:
@@ -79,7 +80,7 @@ class PairTracer(Tracer):
             if (call.place, call.occurrence) == (span.place, span.facts["occurrence"]):
                 invocation = with_own_clients(invocation_of(frame), blocks_loop=self._blocks_loop)
                 self._starts[call] = _Start(
-                    invocation, rewinder_of([invocation]), self._saving.enter_context(saved_data())
+                    invocation, rewinder_of([invocation]), self._cleanup.enter_context(saved_data())
                 )
         if not all(call in self._starts for call in self._pair):
             return super().watch(span, frame)
@@ -126,15 +127,15 @@ class PairTracer(Tracer):
             is_async=in_tasks,
             usual=self._pair,
         )
-        resume = rewinder_of(start.invocation for start in self._starts.values())
-        try:
-            with gated(stage), EVERYWHERE.by(stage):
+        with self._cleanup as cleanup:
+            cleanup.callback(rewinder_of(start.invocation for start in self._starts.values()))
+            cleanup.callback(self._starts[self._pair[0]].restore)
+            cleanup.enter_context(gated(stage))
+            cleanup.enter_context(EVERYWHERE.by(stage))
+            try:
                 self.obstacle = await self._from_each_start(stage)
-        except Exception as error:
-            self.own_error = error
-        finally:
-            self._starts[self._pair[0]].restore()
-            resume()
+            except Exception as error:
+                self.own_error = error
 
     async def _from_each_start(self, stage: Stage) -> Obstacle | None:
         """Search from the data before the later call, and from the data before the earlier one."""
