@@ -161,6 +161,12 @@ def test_a_thread_of_the_client_dies_when_its_subscription_is_lost(search):
 COUNT = 'def count(client): client.incr("a"); client.expire("a", 60)'
 
 
+def test_a_ttl_in_the_same_pipeline_is_only_a_warning(search):
+    app = 'def count(client): client.pipeline(transaction=False).incr("a").expire("a", 60).execute()'
+    (finding,) = search("def test_it(plain): app.count(plain)", app=app)["findings"]
+    assert (finding["rule"], finding["level"]) == ("lost_ttl", "warning")
+
+
 def test_a_ttl_is_lost_after_a_long_transaction_and_before_a_tear_down(search):
     suite = """
     class TestIt(unittest.TestCase):

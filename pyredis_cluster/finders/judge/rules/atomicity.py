@@ -63,13 +63,18 @@ def lost_data(evidence: Evidence) -> Iterator[Match]:
     shows_in_test=False,
 )
 def lost_ttl(evidence: Evidence) -> Iterator[Match]:
-    """A call writes a key and sets its TTL with a later request. The fault comes in between."""
-    if evidence.is_cut_short:
+    """A call writes a key and sets its TTL with a later request. The fault comes in between.
+
+    It is a warning if both are in one pipeline, which a broken connection rarely splits.
+    """
+    if evidence.is_cut_short or evidence.fault is Fault.EXPIRY:
         return
     call, late = evidence.call, dict(_late_ttls(evidence))
     for key, state in call.after.items():
         if _is_permanent(state) and (requests := late.get(evidence.twin_keys[key])):
-            yield _between(*requests, "{} is left without a TTL", key)
+            between = evidence.normal.requests[requests[0].number : requests[1].number]
+            is_proven = not all(sent.is_pipelined for sent in between)
+            yield _between(*requests, "{} is left without a TTL", key, is_proven=is_proven)
 
 
 def _late_ttls(evidence: Evidence) -> Iterator[tuple[bytes, tuple[Sent, Sent]]]:

@@ -95,7 +95,12 @@ def dead_listener(evidence: Evidence) -> Match | bool:
         return False
     place = breaks[0].handler or breaks[0].call.place if breaks else None
     seen = "\n".join(["the client that waited in {} has stopped listening"] * len(absent))
-    return Match(seen, tuple(absent), place, "" if place else absent[0].request[0].decode().upper())
+    cause = "" if place else absent[0].request[0].decode().upper()
+    # If the time limit has ended the test's own call, that may have been about to raise the error.
+    is_unfinished = evidence.ends_with(Verdict.NO_END) and any(
+        x.call.error and x.call.error.is_endless for x in breaks
+    )
+    return Match(seen, tuple(absent), place, cause, is_proven=not is_unfinished)
 
 
 def _is_meant_for(listener: Listener, sent: Sent) -> bool:
