@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import content_of, is_like, leaves_of
+from pyredis_cluster.finders.judge.outcome import Outcome, is_miss, result_of
 from pyredis_cluster.finders.plan.pauses import differing_reads, subject_of
-from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent
 from pyredis_cluster.finders.values import Composite, Response, Value
 
@@ -54,7 +54,7 @@ def race_in(overlap: Overlap, caches: Caches) -> Race | None:
 
 class _Analysis:
     def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
-        self._caches = caches
+        self._caches, self._outcome = caches, Outcome(overlap, run, caches)
         self._overlap, self._run, paused = overlap, run, overlap.paused
         self._call, self._other = run.calls[paused], run.calls[1 - paused]
         self._as_first, self._as_second = (
@@ -66,10 +66,12 @@ class _Analysis:
 
     def race(self) -> Race | None:
         """Look for each pattern, if the outcome is not that of a serial order."""
-        if not (self._before and self._rest) or self._is_serial():
+        if not (self._before and self._rest) or self._outcome.is_serial():
             return None
         if self._stale and (pair := self._stale_write()):
-            is_declared = all(map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._damaged]))
+            is_declared = all(
+                map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._outcome.damaged])
+            )
             if is_declared or (self._is_cache_fill and self._is_surely_cache):
                 return None
             is_idiom = self._is_cache_fill or self._has_only_come_late
@@ -78,54 +80,21 @@ class _Analysis:
                 and self._has_damage
                 and (self._must_be_atomic(*pair) or self._loses_write or self._has_crashed(self._call))
             )
-            return Race(Pattern.STALE_WRITE, *pair, self._damaged, self._overlap, is_harmful)
+            return Race(Pattern.STALE_WRITE, *pair, self._outcome.damaged, self._overlap, is_harmful)
         if self._stale and (self._has_crashed(self._call) or self._has_impossible_result):
             is_harmful = _is_crash(self._call) or not isinstance(self._call.result, Response)
             return Race(
-                Pattern.TORN_READ, self._stale[-1], self._rest[-1], self._damaged, self._overlap, is_harmful
+                Pattern.TORN_READ,
+                self._stale[-1],
+                self._rest[-1],
+                self._outcome.damaged,
+                self._overlap,
+                is_harmful,
             )
         done, left = ([x for x in part if x.effect is Effect.CHANGE] for part in (self._before, self._rest))
         if done and left and self._has_crashed(self._other):
-            return Race(Pattern.HALF_WRITTEN, done[-1], left[0], self._damaged, self._overlap)
+            return Race(Pattern.HALF_WRITTEN, done[-1], left[0], self._outcome.damaged, self._overlap)
         return None
-
-    @cached_property
-    def _originals(self) -> dict[bytes, KeyState | None]:
-        """The first state of the keys that are written in each run of one order. Other names are random."""
-        originals: dict[bytes, KeyState | None] = {}
-        for runs in (self._overlap.runs, *self._overlap.serial):
-            first, *others = map(_written_in, runs)
-            originals |= {key: state for key, state in first.items() if all(key in each for each in others)}
-        return originals
-
-    def _final(self, run: Run, key: bytes) -> KeyState | None:
-        writes = (sent for sent in reversed(run.requests) if sent.has_written and key in sent.after)
-        return next((sent.after[key] for sent in writes), self._originals.get(key))
-
-    def _ends_like(self, runs: Sequence[Run], key: bytes) -> bool:
-        state, usual = self._final(self._run, key), [self._final(run, key) for run in runs]
-        is_refilled = any(_is_miss(sent) and key in sent.keys for sent in runs[0].requests)
-        if state is None and usual[0] is not None and self._caches.include(key, usual[0]) and is_refilled:
-            return True  # A cache may always lack an entry.
-        return is_like(content_of(state), list(map(content_of, usual)))
-
-    def _has_data_of(self, runs: Sequence[Run]) -> bool:
-        own, *usual = (len(_written_in(run).keys() - self._originals) for run in (self._run, *runs))
-        return is_like(own, usual) and all(self._ends_like(runs, key) for key in self._originals)
-
-    def _has_outcomes_of(self, runs: Sequence[Run]) -> bool:
-        return is_like(_outcomes_of(self._run), list(map(_outcomes_of, runs)))
-
-    def _is_serial(self) -> bool:
-        return any(self._has_outcomes_of(runs) and self._has_data_of(runs) for runs in self._overlap.serial)
-
-    @cached_property
-    def _damaged(self) -> list[bytes]:
-        """The keys that end as in neither serial order; if there are none, those that fit only one."""
-        fits = {
-            key: sum(self._ends_like(runs, key) for runs in self._overlap.serial) for key in self._originals
-        }
-        return [key for key in fits if not fits[key]] or [key for key in fits if fits[key] == 1]
 
     @cached_property
     def _stale(self) -> list[Sent]:
@@ -146,7 +115,7 @@ class _Analysis:
         if has_lost and stale.keys() <= set(map(subject_of, self._rest)):
             return None  # It has lost a conditional write, and has read the winner's value.
         # A write that changes nothing may have told the call that it came too late.
-        is_blind = is_like(_outcome_of(self._call), list(map(_outcome_of, self._as_first)))
+        is_blind = is_like(result_of(self._call), list(map(result_of, self._as_first)))
         pairs = []
         for sent in self._rest:
             if sent.command.startswith(_WAITS):
@@ -157,25 +126,25 @@ class _Analysis:
 
         def relevance(pair: tuple[Sent, Sent]) -> tuple[bool, bool]:
             shared = set(pair[0].keys).intersection(pair[1].keys)
-            return not shared.isdisjoint(self._damaged), bool(shared)
+            return not shared.isdisjoint(self._outcome.damaged), bool(shared)
 
         return max(pairs, key=relevance, default=None)
 
     @property
     def _is_cache_fill(self) -> bool:
         """Whether both calls have missed a cached value, where a hit would only have saved work."""
-        states = {key: self._final(self._run, key) for sent in self._stale for key in sent.keys}
+        states = {key: self._outcome.final(self._run, key) for sent in self._stale for key in sent.keys}
         is_filled = all(
             state
             and self._caches.include(key, state)
-            and any(self._ends_like(runs, key) for runs in self._overlap.serial)
+            and any(self._outcome.ends_like(runs, key) for runs in self._overlap.serial)
             for key, state in states.items()
         )
         # A lock or an idempotency key looks the same, but refuses the second caller, or guards other writes.
         is_refused = _answer_of(self._as_first[0]) != _answer_of(self._as_second[0])
-        if is_refused or not (is_filled and all(map(_is_miss, self._stale))):
+        if is_refused or not (is_filled and all(map(is_miss, self._stale))):
             return False
-        guarded = {key for key in self._damaged if key not in states}
+        guarded = {key for key in self._outcome.damaged if key not in states}
         writes = [sent for sent in self._run.requests if sent.is_write and not guarded.isdisjoint(sent.keys)]
         hit = self._as_second[0]
         cached = tuple(x.reply for x in hit.requests if x.effect is Effect.READ and states.keys() & x.keys)
@@ -199,20 +168,21 @@ class _Analysis:
         is_empty = call.result is None or (is_missing and _answer_of(call) != HTTPStatus.OK)
         is_idle = is_empty and not any(sent.has_written for sent in self._rest)
         has_noticed = call.error is not None and not call.crash
-        return (is_idle or has_noticed) and any(map(self._has_data_of, self._overlap.serial))
+        return (is_idle or has_noticed) and any(map(self._outcome.has_data_of, self._overlap.serial))
 
     @property
     def _has_damage(self) -> bool:
         """Whether a write is lost, or a result or a key is wrong by itself, and not only in combination."""
         serial, read = self._overlap.serial, {key for sent in self._stale for key in sent.keys}
-        for key in self._damaged:
-            state = self._final(self._run, key)
+        for key in self._outcome.damaged:
+            state = self._outcome.final(self._run, key)
             is_overwritten = key in read and any(
                 x.effect is Effect.CHANGE and key in x.keys for x in self._rest
             )
-            if (is_overwritten and state) or not any(self._ends_like(runs, key) for runs in serial):
+            if (is_overwritten and state) or not any(self._outcome.ends_like(runs, key) for runs in serial):
                 return True
-        return not any(map(self._has_outcomes_of, serial))
+        fits = self._outcome.has_results_of, self._outcome.has_random_keys_of
+        return not all(any(map(each, serial)) for each in fits)
 
     def _must_be_atomic(self, read: Sent, write: Sent) -> bool:
         """Whether code races with itself, or despite WATCH. Different operations may be meant to overlap."""
@@ -231,10 +201,10 @@ class _Analysis:
         written = {key for sent in self._rest if sent.effect is Effect.CHANGE for key in sent.keys}
         return any(
             is_like(
-                content_of(self._final(self._run, key)),
+                content_of(self._outcome.final(self._run, key)),
                 [content_of(x.after.get(key)) for x in self._as_first],
             )
-            for key in (read & written).intersection(self._damaged)
+            for key in (read & written).intersection(self._outcome.damaged)
         )
 
     def _has_crashed(self, call: Call) -> bool:
@@ -254,23 +224,9 @@ class _Analysis:
         return not is_usual and bool(set.intersection(*repeated) - known)
 
 
-def _written_in(run: Run) -> dict[bytes, KeyState | None]:
-    return {key: state for x in reversed(run.requests) if x.has_written for key, state in x.before.items()}
-
-
-def _outcome_of(call: Call) -> Value:
-    return Composite(call.error.kind) if call.error else call.result
-
-
-def _outcomes_of(run: Run) -> Value:
-    """Even random results tell whether both calls have got the same."""
-    one, other = map(_outcome_of, run.calls)
-    return one, other, one == other
-
-
 def _answer_of(call: Call) -> Value:
     """The part of an outcome that says yes or no."""
-    if isinstance(outcome := _outcome_of(call), Response):
+    if isinstance(outcome := result_of(call), Response):
         return outcome.status
     return outcome if call.error or outcome is None or type(outcome) is bool else "a value"
 
@@ -282,11 +238,6 @@ def _code_of(sent: Sent) -> object:
 
 def _contents_of(value: Value) -> set[Value]:
     return {leaf for leaf in leaves_of(value) if leaf and leaf is not True}
-
-
-def _is_miss(sent: Sent) -> bool:
-    replies = sent.reply if isinstance(sent.reply, tuple) else (sent.reply,)
-    return sent.effect is Effect.READ and (not replies or None in replies)
 
 
 def _counts_one(sent: Sent) -> bool:

@@ -220,6 +220,7 @@ def render(r): return r.get("a") or (r.set("a", new := b"%d" % next(IDS), ex=60)
 class Worker:
     def __init__(self): self.is_busy = False
     def pay(self, r, is_busy): self.is_busy = is_busy; pay(r)
+def order(r): r.exists("done") or r.mset({"done": 1, f"order:{next(IDS)}": 1})
 IDS = itertools.count(1)
 def remove(r):
     if not r.exists("todo"): raise LookupError
@@ -237,6 +238,7 @@ def remove(r):
         ("pay(r)", ["pay"]),
         ("Worker().pay(r, False)", ["pay"]),
         ("Worker().pay(r, True)", ["pay?"]),
+        ("order(r)", ["order"]),
         ("hold(r)", ["hold"]),
         ("render(r)", ["render?"]),
         ("remove(r)", ["remove?"]),
