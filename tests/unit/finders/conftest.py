@@ -1,9 +1,12 @@
 """Runs `pytest --redis-find-bugs` on a small project."""
 
+import contextlib
 import json
 import textwrap
 
 import pytest
+
+from pyredis_cluster.testing.finding import search_hooks
 
 OPTIONS = ("-q", "-W", "error", "-p", "pyredis_cluster.testing.plugin", "--redis-find-bugs-json=bugs.json")
 BREAKS = "--redis-fault-kinds=lost_request,lost_reply"
@@ -35,4 +38,5 @@ def search(pytester, monkeypatch):
         return report | lists | {"result": result}
 
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr(search_hooks, "without_coverage", contextlib.nullcontext)  # Ours must include it.
     return run
