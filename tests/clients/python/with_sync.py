@@ -87,8 +87,9 @@ def channels(client: Any, subscriber: Any, sharded: bool) -> None:
         assert message(next_message) == (channel, "hello")
     if sharded:
         subscriber.ssubscribe("shard")
-        client.spublish("shard", "hello")
         node = client.get_node_from_key("shard")
+        assert subscriber.get_sharded_message(timeout=5, target_node=node)["type"] == "ssubscribe"
+        client.spublish("shard", "hello")
 
         def next_sharded() -> Any:
             got = subscriber.get_sharded_message(timeout=0.1, target_node=node)
