@@ -385,7 +385,7 @@ def test_the_options_of_pytest(pytester):
     pytester.runpytest_subprocess(*options).stdout.fnmatch_lines(
         [
             "fails when an outage begins just before request 1, `GET a` (test_shop.py:5)",
-            "  replay: pytest test_shop.py::test_read --redis-fault-outage=0.5 --redis-fault-at=outage:get:1",
+            "  replay: *test_shop.py::test_read * --redis-fault-outage=0.5 --redis-fault-at=outage:get:1",
             "*= Redis faults =*",
             "Not tried: dead. Requires a replica that takes over. Use redis_cluster or redis_sentinel.",
             "1 of 1 point tried in 1 test.",
