@@ -159,7 +159,7 @@ def test_cluster_commands_get_the_connection_timeout(cli, monkeypatch):
 
     def connect(self, address):
         limits.append(self.gettimeout())
-        raise ConnectionRefusedError
+        raise ConnectionRefusedError("refused")  # redis-py 5 reads its arguments.
 
     monkeypatch.setattr(socket.socket, "connect", connect)
     assert cli("--cluster", "info", "127.0.0.1:1", "-t", 0.25)[0] == 1
