@@ -8,9 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.finders.callers import is_application
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
-from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.loops import current_loop
-from pyredis_cluster.testing.servers.interception import EVERYWHERE
+from pyredis_cluster.testing.servers.interception import EVERYWHERE, call_in_thread_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
@@ -46,7 +44,4 @@ class _Saver:
 
     def restore(self) -> None:
         for group, checkpoint in self._checkpoints.copy().items():
-            if SHARED.runs(loop := group.surroundings.real_loop) and current_loop() is not loop:
-                SHARED.call(checkpoint.restore)
-            else:
-                checkpoint.restore()
+            call_in_thread_of(group, checkpoint.restore)

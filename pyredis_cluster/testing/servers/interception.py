@@ -16,6 +16,15 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.base import Hosted
 
 
+def call_in_thread_of(group: Hosted[Any], function: Callable[..., object], *args: object) -> None:
+    """Call a function that changes these servers. If they run in the shared thread, it is called there."""
+    loop = group.surroundings.real_loop
+    if SHARED.runs(loop) and current_loop() is not loop:
+        SHARED.call(function, *args)
+    else:
+        function(*args)
+
+
 class Interception:
     """The running groups of servers, and the interceptors that each of their servers has."""
 
@@ -42,11 +51,7 @@ class Interception:
     def _set(self, interceptors: tuple[Interceptor, ...]) -> None:
         self.interceptors = interceptors
         for group in list(self.groups):
-            loop = group.surroundings.real_loop
-            if SHARED.runs(loop) and current_loop() is not loop:
-                SHARED.call(self._install, group)
-            else:
-                self._install(group)
+            call_in_thread_of(group, self._install, group)
 
     def _install(self, group: Hosted[Any]) -> None:
         for server in group.surroundings.servers:

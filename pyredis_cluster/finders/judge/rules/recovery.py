@@ -9,7 +9,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence, absent_in
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.project import Place
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Listener, Sent
+from pyredis_cluster.finders.record.runs import Listener, Run, Sent
 from pyredis_cluster.finders.values import ErrorReply
 from pyredis_cluster.protocol.glob import glob_match
 
@@ -32,12 +32,11 @@ def lost_script(evidence: Evidence) -> Match | bool:
         nearby = own[max(own.index(refused) - 1, 0) :]
     sha = refused.words[0][1].lower()
     is_loaded = any(x.command.startswith("script-") and sha in (x.reply, *x.words[0]) for x in nearby)
-    is_repeated = any(
-        sent.digest == refused.digest and sent.reply != _NOSCRIPT for sent in run.requests[refused.number :]
-    )
     is_usual = evidence.twin is not None and evidence.twin.reply == _NOSCRIPT
-    if is_loaded or is_repeated or is_usual or (evidence.fault.has(Trait.SLOW) and call is None):
+    if is_loaded or is_usual or _is_accepted_later(refused, run):
         return False
+    if evidence.fault.has(Trait.SLOW) and call is None:
+        return False  # The test may have timed out meanwhile.
     place = Place(*refused.caller.in_packages[-1]) if refused.caller.in_packages else refused.caller.place
     cause = place.line.rpartition(":")[0] if place else "all scripts"
     return Match(
@@ -63,12 +62,16 @@ def demoted_primary(evidence: Evidence) -> Match | bool:
         return False
     refused = [sent for sent in evidence.later if sent.reply == _READONLY and not sent.is_pipelined]
     own = [sent for sent in refused if sent.connection == refused[0].connection]
-    if len(own) < 2 or any(
-        x.digest == own[-1].digest and x.reply != _READONLY for x in evidence.run.requests[own[-1].number :]
-    ):
+    if len(own) < 2 or _is_accepted_later(own[-1], evidence.run):
         return False
     return Match(
         "{} writes in a row got READONLY, the last of them {}", (len(own), own[-1]), cause="the client"
+    )
+
+
+def _is_accepted_later(refused: Sent, run: Run) -> bool:
+    return any(
+        x.digest == refused.digest and x.reply != refused.reply for x in run.requests[refused.number :]
     )
 
 
@@ -122,8 +125,10 @@ def no_recovery(evidence: Evidence) -> Match | bool:
     """The fault is over, but the test still fails or hangs when it is called again with the same clients."""
     relapse = evidence.run.second_call.failure
     control = evidence.follow_up.second_call if evidence.follow_up else None
-    if relapse is None or evidence.failure is None or "NoScriptError" in relapse.classes:
+    if relapse is None or evidence.failure is None:
         return False
+    if "NoScriptError" in relapse.classes:
+        return False  # That is the cause which `lost_script` reports.
     if control is not None and (control.failure is not None or not control.keeps_connections):
         return False
     # A wrong result may only mean that the first call has used up part of a fixture.
