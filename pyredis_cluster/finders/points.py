@@ -78,6 +78,6 @@ DIFFERING: Final = Obstacle("the requests differ from run to run", "Make the tes
 class NotReachedError(Exception):
     """A run cannot show the effect of its fault, because of `obstacle`."""
 
-    def __init__(self, reason: str, advice: str = "") -> None:
-        super().__init__(reason)
-        self.obstacle = Obstacle(reason, advice)
+    def __init__(self, obstacle: Obstacle) -> None:
+        super().__init__(obstacle.reason)
+        self.obstacle = obstacle

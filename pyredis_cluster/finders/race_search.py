@@ -18,6 +18,12 @@ NOT_SERIAL: Final = Obstacle(
     "their two calls fail or hang even one after the other",
     "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
 )
+_STUCK: Final = Obstacle(
+    "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
+)
+_STRAGGLERS: Final = Obstacle(
+    "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
+)
 
 
 async def find_races(
@@ -33,6 +39,7 @@ async def find_races(
     `found`, by their identity. All are needed, because the user may have accepted the first.
     """
     serial: list[list[Run]] = [[], []]
+    has_hung = False
 
     async def run_serially() -> None:
         for first in (0, 1):
@@ -45,11 +52,13 @@ async def find_races(
         return race if race and race.identity not in found else None
 
     async def confirmed(paused: int, pause: int) -> Race | None:
+        nonlocal has_hung
         # Serial runs before and after each overlapping one show what is random, or depends on the time.
         runs: list[Run] = []
         for _ in range(_ROUNDS):
             async with stage.played([paused] * pause + [1 - paused]) as play:
                 runs.append(play.run)
+            has_hung |= play.is_stuck
             if play.is_stuck or (len(serial[0]) > 1 and not new_race(paused, runs)):
                 return None
             await run_serially()
@@ -62,6 +71,8 @@ async def find_races(
         for pause in pauses_of(paused, serial[paused][0], serial[1 - paused][0]):
             if race := await confirmed(paused, pause):
                 found[race.identity] = race
+    if has_hung:
+        raise NotReachedError(_STUCK)
 
 
 def _check_serial(play: Play, first: int, usual: Call | None) -> None:
@@ -73,8 +84,6 @@ def _check_serial(play: Play, first: int, usual: Call | None) -> None:
         or (call.returns_error and not usual.returns_error)
     )
     if play.is_stuck or has_failed or not all(each.is_deliberate or each.slip for each in errors):
-        raise NotReachedError(NOT_SERIAL.reason, NOT_SERIAL.advice)
+        raise NotReachedError(NOT_SERIAL)
     if play.schedule.has_stragglers:
-        raise NotReachedError(
-            "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
-        )
+        raise NotReachedError(_STRAGGLERS)

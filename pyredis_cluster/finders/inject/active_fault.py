@@ -18,7 +18,7 @@ from pyredis_cluster.finders.inject.connections import cork, replies_withheld, v
 from pyredis_cluster.finders.inject.reordering import reordering
 from pyredis_cluster.finders.inject.restart import Restart
 from pyredis_cluster.finders.inject.waiters import Waiter, waiters_among
-from pyredis_cluster.finders.points import NotReachedError
+from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import MissingError
@@ -160,7 +160,7 @@ class ActiveFault:
         with replies_withheld(self._session):
             self._traffic.release(self._session)
             if (when := self._arrival.ending) is None:
-                raise NotReachedError("the request was within a transaction")
+                raise NotReachedError(Obstacle("the request was within a transaction"))
             self.when = when
             # A slow script has to end, and an acknowledged write must not be lost.
             if when is When.AFTER:
@@ -205,7 +205,7 @@ class ActiveFault:
     async def _black_hole(self) -> None:
         self.waiters = waiters_among([self._session])
         if self._session.is_closing:
-            raise NotReachedError("the connection was closed")
+            raise NotReachedError(Obstacle("the connection was closed"))
         faults = NodeFaults(self._shard.node.server)
         number = faults.black_hole(client_id=self._session.id)
         try:
@@ -226,7 +226,7 @@ class ActiveFault:
         self._is_awaited = is_rival
         await self._last(_RIVAL_S, holds_client=True)
         if not self._has_come:
-            raise NotReachedError("no other connection used the key meanwhile")
+            raise NotReachedError(Obstacle("no other connection used the key meanwhile"))
 
     async def _expiry(self) -> None:
         if (expiry_ms := self._arrival.expiry_ms) is not None:  # Else it has just expired by itself.

@@ -17,7 +17,7 @@ from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, caller_among, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
 from pyredis_cluster.finders.inject.schedule import Abandoned, Schedule
-from pyredis_cluster.finders.points import NotReachedError
+from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.arrival import Arrival
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.gates import GATE
@@ -34,6 +34,10 @@ if TYPE_CHECKING:
 
 _POLL_S: Final = 0.02
 _TASK_POLL_S: Final = 0.001
+_ONE_LOOP: Final = Obstacle(
+    "their calls use a blocking client in one event loop",
+    "Give each call its own loop, or use an asyncio client.",
+)
 
 
 class Actor:
@@ -171,10 +175,7 @@ class Stage:
                 self._playing, schedule.is_abandoned = None, True
             loops = [each.blocked_loop for each in actors if each.blocked_loop]
             if schedule.has_stalled and len(set(loops)) < len(loops):
-                raise NotReachedError(
-                    "their calls use a blocking client in one event loop",
-                    "Give each call its own loop, or use an asyncio client.",
-                )
+                raise NotReachedError(_ONE_LOOP)
             recorder.finish()
             calls = tuple(actor.record(recorder.requests) for actor in actors)
             yield Play(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)

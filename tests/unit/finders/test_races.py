@@ -177,6 +177,19 @@ def test_a_call_that_leaves_a_background_task_is_not_judged(search):
     assert report["not_reached"] == {"their calls leave background tasks that use Redis": 1}
 
 
+@pytest.mark.long
+def test_a_pair_that_hangs_when_it_overlaps_does_not_count_as_checked(search):
+    app = """
+    def enter(r):
+        inside = r.get("visits")
+        r.incr("visits")
+        while int(r.get("visits")) != int(inside or 0) + 1:
+            time.sleep(0.01)
+    """
+    report = search("def test_it(plain): app.enter(plain)", "--redis-fault-kinds=concurrent_call", app=app)
+    assert [each["reason"] for each in report["unchecked"]] == ["their two calls hang when they overlap"]
+
+
 def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
     app = COUNT + "def audited(r, db): db.execute('SELECT 1'); count(r)"
     suite = """
