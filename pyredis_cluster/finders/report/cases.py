@@ -33,7 +33,7 @@ def case_of(
 
     def standing(found: tuple[Rule, Match]) -> tuple[bool, bool, bool]:
         rule, match = found
-        lines = [place.line for place in (match.place, match.call_site) if place] or [step.site]
+        lines = [x.line for x in (match.place, match.call_site, match.later_site) if x] or [step.site]
         is_ignored = rule.name in comments.rules_at(lines)
         is_error = rule.level is Level.ERROR and match.is_proven
         return is_ignored, known.is_listed(baseline, step, evidence, rule, match), not is_error

@@ -21,19 +21,19 @@ def work(r):
     r.incr(
         "a",
     ) BEHIND
-    r.expire("a", 60)
+    r.expire("a", 60) SECOND
     ELSEWHERE
 """
 
 
 def commented(where, comment):
     code = COUNT.replace(where, comment)
-    for other in ("ABOVE", "BEHIND", "ELSEWHERE"):
+    for other in ("ABOVE", "BEHIND", "SECOND", "ELSEWHERE"):
         code = code.replace(other, "")
     return code
 
 
-@pytest.mark.parametrize("where", ["ABOVE", "BEHIND", "ELSEWHERE"])
+@pytest.mark.parametrize("where", ["ABOVE", "BEHIND", "SECOND", "ELSEWHERE"])
 def test_a_comment_ignores_a_rule_for_one_statement(search, where):
     report = search(
         WORK, CRASH, app=commented(where, "# noqa # pyredis-cluster: ignore[hang, lost_ttl] rare")

@@ -24,7 +24,8 @@ def _between(first: Sent, second: Sent, template: str, *facts: object, **details
     callers = first.caller, second.caller
     place = line_to_change(*callers)
     cause = "" if place else " ".join(map(shape_of, first.keys[:1]))
-    return Match(template, facts, place, cause, call_site=call_site_of(*callers), **details)
+    sites = {"call_site": call_site_of(*callers), "later_site": call_site_of(second.caller, first.caller)}
+    return Match(template, facts, place, cause, **details | sites)
 
 
 @rule(Level.ERROR, "race condition", "Use one atomic command, WATCH with MULTI, or a script.", "wrong_result")

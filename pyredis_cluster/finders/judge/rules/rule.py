@@ -40,6 +40,8 @@ class Match(NamedTuple):
     """The failure to show, if that is not the run's own."""
     call_site: Place | None = None
     """The project's line that leads to `place`, if that is in an installed package."""
+    later_site: Place | None = None
+    """The line of the second of two requests. An ignore comment applies there, too."""
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""
 
