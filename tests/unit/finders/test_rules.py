@@ -202,3 +202,10 @@ def test_a_swallowed_error_is_proven_only_by_work_that_is_lost_silently(write, r
     scripts = f"{write} a 1", f"lost_request:{write}:1", f"{write} a!"
     ((rule, match),) = judge(case("", *scripts, usual=1, returns=result, **FAILED)[1])
     assert (rule.name, match.is_proven) == ("swallowed_error", is_error)
+
+
+def test_a_dead_listener_is_not_blamed_on_the_handler_of_another_connection():
+    _, evidence = case("dead_listener", *LISTEN, listeners=AWAY, **FAILED)
+    (other,), listening = evidence.run.breaks, Place("app.py:9", "app.py::listen")
+    run = replace(evidence.run, breaks=(other, other._replace(handler=listening, is_fatal=True)))
+    assert [match.place for _, match in judge(replace(evidence, run=run))] == [listening]

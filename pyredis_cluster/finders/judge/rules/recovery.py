@@ -96,7 +96,9 @@ def dead_listener(evidence: Evidence) -> Match | bool:
     is_missed = any(_is_meant_for(listener, sent) for listener in absent_in(run) for sent in later)
     if not (is_missed or evidence.normal.calls):
         return False
-    place = breaks[0].handler or breaks[0].call.place if breaks else None
+    # The same fault may have broken other connections, whose handlers are not to blame.
+    own = max(breaks, key=lambda each: (each.is_fatal, each.call.is_root), default=None)
+    place = own.handler or own.call.place if own else None
     seen = "\n".join(["the client that waited in {} has stopped listening"] * len(absent))
     cause = "" if place else absent[0].request[0].decode().upper()
     # If the time limit has ended the test's own call, that may have been about to raise the error.
