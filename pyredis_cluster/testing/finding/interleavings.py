@@ -132,7 +132,7 @@ async def _explore(
     order, names = range(len(calls)), [getattr(getattr(x, "func", x), "__name__", "call") for x in calls]
     lines = [
         f"this order fails, with {counted(needed, 'interruption')}:",
-        *columns_of(play.run, order, names),
+        *columns_of(play.run, order, names, play.run.requests),
         "",
     ]
     changed = [key for key, state in play.run.whole.after.items() if state != play.run.whole.before[key]]

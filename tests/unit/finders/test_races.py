@@ -211,6 +211,24 @@ def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
     report["result"].stdout.fnmatch_lines(lines)
 
 
+def test_a_long_race_shows_its_pause_and_the_field_that_is_wrong(search):
+    app = """
+    ticks = itertools.count()
+
+    def work(r):
+        for _ in range(30): r.hset("worker", "beat", str(next(ticks)) * 50)
+        r.hset("worker", "jobs", int(r.hget("worker", "jobs") or 0) + 1)
+
+    def add(r): r.hincrby("worker", "jobs", 5)
+    """
+    suite = "def test_it(plain): app.add(plain); app.work(plain)"
+    (finding,) = search(suite, "--redis-fault-at=concurrent_call:hset:1:hincrby:1", app=app)["findings"]
+    *_, hidden, _, overlapping, serial, _ = finding["seen"]
+    assert hidden == "(and 23 other requests)"
+    assert "[jobs 6 " in overlapping
+    assert "[jobs 11 " in serial
+
+
 def test_each_kind_gets_a_share_of_the_budget_and_the_rest_is_named(search):
     kinds = "--redis-fault-kinds=lost_request,lost_reply,concurrent_call"
     report = search("def test_it(plain): app.view(plain)", kinds, "--redis-fault-budget=3", app=COUNT)
