@@ -16,6 +16,7 @@ from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
 
 _NEAR: Final = 3
 """If calls are unknown, a write and so many earlier requests of its connection count as one call."""
+_DELETIONS: Final = (b"del", b"unlink", b"getdel")
 _LEAST_VALUE: Final = 4
 """A shorter value, such as that of a flag, may well be equal to another by chance."""
 _LEAST_PART: Final = 8
@@ -56,7 +57,7 @@ def losses(
         if (old := before[key]) is None or caches.include(key, old):
             continue
         # Without calls, a deleted and rewritten key is most likely the set-up of a test.
-        is_deleted = between[key] is None and remover.command in ("del", "unlink", "getdel", "exec")
+        is_deleted = between[key] is None and any(x[0].lower() in _DELETIONS for x in remover.words)
         if knows_call and is_deleted and after[key] is not None:
             yield from ((remover, each, key, b"") for each in rest if each.after.get(key))
         for element in sorted(_removed(old, between[key])):

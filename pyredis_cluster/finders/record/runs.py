@@ -161,6 +161,14 @@ class Break(NamedTuple):
     is_fatal: bool = False
     """Whether a thread or task has ended with this error, or right after it."""
 
+    @property
+    def may_yet_be_raised(self) -> bool:
+        """Whether the time limit has ended the test's own call, which had sent nothing since the error."""
+        call = self.call
+        # If the time limit interrupts the trace function, the end of the call is not recorded.
+        is_cut_off = call.error.is_endless if call.error else not (call.has_ended or call.is_root)
+        return is_cut_off and max(call.operations, key=lambda x: x.began, default=call).error is not None
+
 
 class Listener(NamedTuple):
     """A client that waited in `request` when the fault came. It `is_absent` if it has not done so again."""

@@ -158,6 +158,33 @@ def test_a_thread_of_the_client_dies_when_its_subscription_is_lost(search):
     assert (finding["rule"], finding["function"]) == ("dead_listener", "listen")
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("work", "point"),
+    [
+        ('client.rpush("jobs", 1)', "lost_request:rpush:1"),
+        ('news.subscribe("news"); next(news.listen()); client.get("a")', "restart:get:1"),
+    ],
+)
+def test_a_handler_that_the_time_limit_ends_may_have_been_about_to_raise(search, work, point):
+    app = f"""
+    def work(client):
+        with client.pubsub() as news:
+            try: {work}
+            except redis.ConnectionError: threading.Event().wait(60); raise
+    """
+    options = f"--redis-fault-at={point}", "--redis-fault-timeout=1"
+    (finding,) = search("def test_it(plain): app.work(plain)", *options, app=app)["findings"]
+    assert finding["level"] == "warning"
+
+
+@pytest.mark.parametrize(("removal", "rules"), [('delete("h")', ["lost_data"]), ('hdel("h", "a")', [])])
+def test_removing_the_last_field_is_not_the_deletion_of_a_key(search, removal, rules):
+    app = f'def work(client): client.pipeline().{removal}.execute(); client.hset("h", "b", 2)'
+    suite = 'def test_it(plain): plain.hset("h", "a", 1); app.work(plain)'
+    assert search(suite, "--redis-fault-kinds=app_crash", app=app)["rules"] == rules
+
+
 COUNT = 'def count(client): client.incr("a"); client.expire("a", 60)'
 
 

@@ -209,3 +209,11 @@ def test_a_dead_listener_is_not_blamed_on_the_handler_of_another_connection():
     (other,), listening = evidence.run.breaks, Place("app.py:9", "app.py::listen")
     run = replace(evidence.run, breaks=(other, other._replace(handler=listening, is_fatal=True)))
     assert [match.place for _, match in judge(replace(evidence, run=run))] == [listening]
+
+
+@pytest.mark.parametrize("is_followed", [True, False])
+def test_a_listener_in_another_process_may_have_exited_with_its_error(is_followed):
+    _, evidence = case("dead_listener", "get a; get b", "restart:get:1", "get a", listeners=AWAY, **FAILED)
+    known = Call(evidence.normal.requests[: 1 + is_followed])
+    ((_, match),) = judge(replace(evidence, normal=replace(evidence.normal, calls=(known,))))
+    assert match.is_proven == is_followed

@@ -54,7 +54,8 @@ def swallowed_error(evidence: Evidence) -> Match | bool:
         call, usual = broken.call, evidence.twin_of(broken.call)
         if usual is None or not (call.has_ended or evidence.ends_with(Verdict.NO_END)):
             continue
-        place, is_silent = broken.handler or call.place, not evidence.has_other_result(call)
+        place = broken.handler or call.place
+        is_silent = not (evidence.has_other_result(call) or broken.may_yet_be_raised)
         if call is evidence.call and has_lost_element(evidence):
             return Match(
                 "the element of {} is lost", (evidence.hit,), place, advice=POPPED, is_proven=is_silent

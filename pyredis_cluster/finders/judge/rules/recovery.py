@@ -91,21 +91,20 @@ def dead_listener(evidence: Evidence) -> Match | bool:
     if patient is not None and not (patient.failure and absent_in(patient)):
         return False
     # Without calls, a listener may be gone because its test has failed. Then nothing more is sent to it.
-    run = patient or evidence.run
+    run, normal = patient or evidence.run, evidence.normal
     later = run.requests[run.hit.number :] if run.hit else ()
     is_missed = any(_is_meant_for(listener, sent) for listener in absent_in(run) for sent in later)
-    if not (is_missed or evidence.normal.calls):
+    if not (is_missed or normal.calls):
         return False
     # The same fault may have broken other connections, whose handlers are not to blame.
     own = max(breaks, key=lambda each: (each.is_fatal, each.call.is_root), default=None)
     place = own.handler or own.call.place if own else None
     seen = "\n".join(["the client that waited in {} has stopped listening"] * len(absent))
     cause = "" if place else absent[0].request[0].decode().upper()
-    # If the time limit has ended the test's own call, that may have been about to raise the error.
-    is_unfinished = evidence.ends_with(Verdict.NO_END) and any(
-        x.call.error and x.call.error.is_endless for x in breaks
-    )
-    return Match(seen, tuple(absent), place, cause, is_proven=not is_unfinished)
+    # A listener in a forked process may have exited with the error, which is not recorded.
+    is_unseen = normal.calls and not all(normal.call_of(sent) for sent in normal.requests if sent.keys)
+    is_doubtful = own.may_yet_be_raised if own else is_unseen
+    return Match(seen, tuple(absent), place, cause, is_proven=not is_doubtful)
 
 
 def _is_meant_for(listener: Listener, sent: Sent) -> bool:
