@@ -22,7 +22,7 @@ from pyredis_cluster.finders.inject.traffic import Traffic
 from pyredis_cluster.finders.inject.waiters import Waiter
 from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.arrival import Arrival
-from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.recorder import Recorder
 from pyredis_cluster.finders.record.runs import Injection, Listener, Run, SecondCall, Sent
 from pyredis_cluster.finders.record.secrets import passwords_in, passwords_of
@@ -326,6 +326,14 @@ class Injector:
         """Let a fault that lasts end now; with `only_passing`, not one for good. Any thread may call this."""
         if self._active is not None and self.loop is not None and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(self._active.hurry if only_passing else self._active.end)
+
+    def time_out(self, text: str) -> None:
+        """Fail the run because it takes too long, and end its fault. Any thread may call this."""
+        self.timeout = Failure(Verdict.NO_END, text)
+        if self.tracer is not None:
+            self.tracer.notes_errors = False  # The end of the fault may close a silent connection.
+        # The test may swallow its exception, and go on to wait for a thread that hangs in the fault.
+        self.cut_short()
 
     def pauses_for(self, seconds: float) -> Iterator[float]:
         """Yield the real pauses that stand for a client's backoff. Any thread may call this."""

@@ -46,6 +46,7 @@ class Tracer:
         self.ticks = itertools.count(1)
         self.errors: list[tuple[Span, BaseException]] = []
         """The connection errors of operations, and the exceptions of views."""
+        self.notes_errors = True
         self.senders: dict[int, Span] = {}
         """The sender of each request, by the request's number."""
         self.running: list[Span] = []
@@ -255,7 +256,9 @@ class _Watch:
         elif span.role is not Role.TEST and not isinstance(error, GeneratorExit):
             span.facts["error"] = Failure.of(error)
             is_view = span.is_users and span.parent is not None and not span.parent.is_users
-            if isinstance(error, Exception) and (
-                is_of_connection(error) if span.role is Role.CLIENT else is_view
+            if (
+                tracer.notes_errors
+                and isinstance(error, Exception)
+                and (is_of_connection(error) if span.role is Role.CLIENT else is_view)
             ):
                 tracer.errors.append((span, error))

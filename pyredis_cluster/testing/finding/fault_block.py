@@ -14,7 +14,7 @@ from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import BUDGET, Choice
 from pyredis_cluster.finders.points import Point, parse_point
-from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong, Verdict
+from pyredis_cluster.finders.record.failures import AllowedErrors, TookTooLong
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.strict import Campaign
 from pyredis_cluster.testing.finding.time_limit import ended_after
@@ -78,13 +78,7 @@ def _hold_calls(resumed: asyncio.Event) -> None:
 
 def ended_in_time(injector: Injector, limit_s: float | None) -> contextlib.AbstractContextManager[None]:
     """A context that ends the test and its fault after `limit_s`, as a failure of the injector's run."""
-
-    def late(text: str) -> None:
-        # The test may swallow the exception, and go on to wait for a thread that hangs in the fault.
-        injector.timeout = Failure(Verdict.NO_END, text)
-        injector.cut_short()
-
-    return ended_after(limit_s, late)
+    return ended_after(limit_s, injector.time_out)
 
 
 def try_faults(

@@ -105,8 +105,15 @@ def test_one_handler_is_one_finding(search):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("handler", "rule"), [("raise", "dead_listener"), ("stop.wait(2)", "slow_listener")])
-def test_subscribers(search, handler, rule):
+@pytest.mark.parametrize(
+    ("handler", "rule", "levels"),
+    [
+        ("raise", "dead_listener", ["error"]),
+        ("stop.wait(2)", "slow_listener", []),
+        ("stop.wait(60)", "dead_listener", ["warning"]),
+    ],
+)
+def test_subscribers(search, handler, rule, levels):
     app = f"""
     def listen(client, ready, heard, stop):
         while not stop.is_set():
@@ -136,7 +143,21 @@ def test_subscribers(search, handler, rule):
             stop.set()
             thread.join()
     """
-    assert verdicts(search(suite, "--redis-fault-at=restart:subscribe:1:waiting", app=app)) == [rule]
+    report = search(suite, "--redis-fault-at=restart:subscribe:1:waiting", app=app)
+    assert (verdicts(report), [each["level"] for each in report["findings"]]) == ([rule], levels)
+
+
+@pytest.mark.long
+def test_an_error_after_the_time_limit_is_not_the_fault_of_the_listener(search):
+    app = 'def work(client, done): client.blpop("jobs", 0.1); done.set()'
+    suite = """
+    def test_it(plain):
+        (thread := threading.Thread(target=app.work, args=(plain, done := threading.Event()))).start()
+        try: done.wait(30)
+        finally: thread.join()
+    """
+    options = "--redis-fault-at=black_hole:blpop:1:waiting", "--redis-fault-timeout=1"
+    assert verdicts(search(suite, *options, app=app)) == ["no_timeout"]
 
 
 @pytest.mark.long

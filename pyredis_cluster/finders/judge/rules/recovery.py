@@ -9,7 +9,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence, absent_in
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.project import Place
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Listener, Run, Sent
+from pyredis_cluster.finders.record.runs import Break, Listener, Run, Sent
 from pyredis_cluster.finders.values import ErrorReply
 from pyredis_cluster.protocol.glob import glob_match
 
@@ -82,7 +82,10 @@ def _is_accepted_later(refused: Sent, run: Run) -> bool:
     "not_back",
 )
 def dead_listener(evidence: Evidence) -> Match | bool:
-    """A subscriber, or a consumer in a command such as BLPOP, stops listening, and its caller is not told."""
+    """A subscriber, or a consumer in a command such as BLPOP, stops listening, and its caller is not told.
+
+    It is a warning if its thread or task survives the error, and so may still reconnect.
+    """
     absent, breaks, patient = evidence.absent, evidence.run.breaks, evidence.follow_up
     if not absent or evidence.failure is None or evidence.is_told or evidence.ends_with(Verdict.CLIENT_ERROR):
         return False
@@ -91,20 +94,25 @@ def dead_listener(evidence: Evidence) -> Match | bool:
     if patient is not None and not (patient.failure and absent_in(patient)):
         return False
     # Without calls, a listener may be gone because its test has failed. Then nothing more is sent to it.
-    run, normal = patient or evidence.run, evidence.normal
+    run = patient or evidence.run
     later = run.requests[run.hit.number :] if run.hit else ()
     is_missed = any(_is_meant_for(listener, sent) for listener in absent_in(run) for sent in later)
-    if not (is_missed or normal.calls):
+    if not (is_missed or evidence.normal.calls):
         return False
     # The same fault may have broken other connections, whose handlers are not to blame.
     own = max(breaks, key=lambda each: (each.is_fatal, each.call.is_root), default=None)
     place = own.handler or own.call.place if own else None
     seen = "\n".join(["the client that waited in {} has stopped listening"] * len(absent))
     cause = "" if place else absent[0].request[0].decode().upper()
-    # A listener in a forked process may have exited with the error, which is not recorded.
-    is_unseen = normal.calls and not all(normal.call_of(sent) for sent in normal.requests if sent.keys)
-    is_doubtful = own.may_yet_be_raised if own else is_unseen
-    return Match(seen, tuple(absent), place, cause, is_proven=not is_doubtful)
+    return Match(seen, tuple(absent), place, cause, is_proven=_has_given_up(own, evidence.normal))
+
+
+def _has_given_up(broken: Break | None, normal: Run) -> bool:
+    """Whether a listener that has met this error will neither come back nor report it."""
+    if broken is None:  # A forked process may have exited with an error, which is not recorded.
+        return not normal.calls or all(normal.call_of(sent) for sent in normal.requests if sent.keys)
+    # A thread that survives the error may just pause for longer than the search waits.
+    return broken.is_fatal or not (broken.call.is_root or broken.may_yet_be_raised)
 
 
 def _is_meant_for(listener: Listener, sent: Sent) -> bool:
