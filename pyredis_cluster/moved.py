@@ -294,6 +294,7 @@ MOVED: dict[str, str] = {
     "keyspace.vectors.operators": "modules.vector_sets.operators",
     "keyspace.vectors.projection": "modules.vector_sets.projection",
     "keyspace.vectors.quantization": "modules.vector_sets.quantization",
+    "persistence.rdb.lzf_compress": "persistence.rdb.lzf",
     "persistence.rdb.values": "persistence.rdb.modules",
     "persistence.rdb.vector_sets": "modules.vector_sets.value persistence.rdb.modules "
     "encode_vector_set=encode_module_value",

@@ -15,11 +15,17 @@ def test_a_first_test_with_clients_that_stay_open(redis_cluster, redis_server, r
         assert servers.client().set("key", "value")
 
 
-def test_compressed_data_without_liblzf(redis_server):
-    assert importlib.util.find_spec("lzf") is None
+def test_compressed_data_is_read(redis_server):
+    redis_server.run("RESTORE", "key", 0, b"\x00\xc3\x05@d\x00x\xe0Z\x00\x09\x00M77\x81G\x19Vl")
+    assert redis_server.run("GET", "key") == b"x" * 100
+
+
+def test_data_is_compressed_where_liblzf_is_installed_by_default(redis_server):
+    has_liblzf = importlib.util.find_spec("lzf") is not None
+    assert has_liblzf == (sys.version_info < (3, 14))
     redis_server.run("SET", "key", "abc" * 1000)
     payload = redis_server.run("DUMP", "key")
-    assert len(payload) < 100
+    assert (len(payload) < 100) == has_liblzf
     redis_server.run("RESTORE", "copy", 0, payload)
     assert redis_server.run("GET", "copy") == b"abc" * 1000
 

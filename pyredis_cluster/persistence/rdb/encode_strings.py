@@ -9,8 +9,8 @@ import struct
 from collections.abc import Iterable
 
 from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.lzf_compress import MIN_BYTES as COMPRESS_MIN_BYTES
-from pyredis_cluster.persistence.rdb.lzf_compress import compress as lzf_compress
+from pyredis_cluster.persistence.rdb.lzf import MIN_BYTES as COMPRESS_MIN_BYTES
+from pyredis_cluster.persistence.rdb.lzf import compress as lzf_compress
 from pyredis_cluster.protocol.numbers import integer_or_none
 
 Bytes = bytes | bytearray

@@ -1,4 +1,4 @@
-"""Decompresses LZF, the compression of strings in RDB data.
+"""LZF, the compression of strings in RDB data.
 
 A compressed string is a sequence of instructions, which differ by their first byte:
 
@@ -8,44 +8,82 @@ A compressed string is a sequence of instructions, which differ by their first b
 
 A copy may overlap its own output. That is how a byte is repeated.
 
-liblzf, which Redis uses too, is used if its wheel is installed. Otherwise a pure-Python decoder is used.
+liblzf, which Redis uses too, does the work if `python-neo-lzf` is installed. Without it nothing is
+compressed, because that is too slow in Python, and the data of other servers is decompressed in Python.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
+from typing import NamedTuple
 
+MIN_BYTES = 21
+"""Shorter strings are never compressed."""
+
+_LEAST_SAVED_BYTES = 4
 _LITERAL_END = 32
 _LONG_COPY = 7
 _MOST_GROWTH = 88
 """The highest compression ratio of LZF: an instruction of 3 bytes produces at most 264 bytes."""
-_LIBRARY_LIMIT_BYTES = 1 << 30
+_LIBRARY_LIMIT_BYTES = 1 << 31
+"""The library's sizes have 32 bits, and on Windows a sign."""
 
 
-def decompress(data: bytes, length: int) -> bytes:
-    """The decompressed data, `length` bytes. O(length), and never more memory than that.
+class _Library(NamedTuple):
+    """The functions of liblzf. Each gets data and a size limit, and returns None if the result exceeds it."""
 
-    Raises ValueError if `data` is invalid or has another length.
-    """
-    # Use liblzf only if `length` is plausible: it allocates that many bytes before it checks the data, and
-    # its sizes are limited to 32 bits.
-    is_plausible = 0 < length <= _MOST_GROWTH * len(data) < _LIBRARY_LIMIT_BYTES
-    out = _fastest()(data, length) if is_plausible else decompress_in_python(data, length)
-    if out is None or len(out) != length:
-        raise ValueError("another length than announced")
-    return out
+    compress: Callable[[bytes, int], bytes | None]
+    decompress: Callable[[bytes, int], bytes | None]
 
 
 @cache
-def _fastest() -> Callable[[bytes, int], bytes | None]:
-    """The fastest function that decompresses. It is imported at first use, so that a server starts faster."""
+def _library() -> _Library | None:
+    """liblzf, if it is installed. It is imported at first use, so that a server starts faster."""
     try:
-        import lzf
+        # An unrelated package has the same module name, but not these functions.
+        from lzf import compress, decompress
     except ImportError:
-        return decompress_in_python
-    function: Callable[[bytes, int], bytes | None] = lzf.decompress
-    return function
+        return None
+    return _Library(compress, decompress)
+
+
+def slow_load_advice() -> str:
+    """A sentence that says how to install liblzf; empty if it is installed."""
+    if _library() is not None:
+        return ""
+    return "If the data is compressed, it loads several times faster after `pip install python-neo-lzf`."
+
+
+def compress(data: bytes | bytearray) -> bytes | None:
+    """The compressed data; None without liblzf, or if compression saves less than four bytes. O(n).
+
+    As in Redis, equal data may give different bytes, because liblzf does not clear its hash table.
+    """
+    library = _library()
+    size = len(data)
+    if library is None or not MIN_BYTES <= size < _LIBRARY_LIMIT_BYTES:
+        return None
+    # The binding gives liblzf one byte more than it is told to.
+    return library.compress(bytes(data), size - _LEAST_SAVED_BYTES - 1)
+
+
+def decompress(data: bytes, length: int) -> bytes:
+    """The decompressed data, `length` bytes. O(length).
+
+    Raises ValueError if `data` is invalid or has another length.
+    """
+    size = len(data)
+    # liblzf would allocate `length` bytes before it checks the data.
+    if length > _MOST_GROWTH * size:
+        raise ValueError("another length than announced")
+    library = _library()
+    if library is None or not 0 < length < _LIBRARY_LIMIT_BYTES or size >= _LIBRARY_LIMIT_BYTES:
+        return decompress_in_python(data, length)
+    out = library.decompress(data, length)
+    if out is None or len(out) != length:
+        raise ValueError("another length than announced")
+    return out
 
 
 def decompress_in_python(data: bytes, length: int) -> bytes:

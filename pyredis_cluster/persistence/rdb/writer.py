@@ -44,7 +44,7 @@ from pyredis_cluster.persistence.rdb.encode_strings import (
     encode_length,
     encode_string,
 )
-from pyredis_cluster.persistence.rdb.lzf_compress import MIN_BYTES as COMPRESS_MIN_BYTES
+from pyredis_cluster.persistence.rdb.lzf import MIN_BYTES as COMPRESS_MIN_BYTES
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
 from pyredis_cluster.persistence.rdb.arriving import ArrivingData
 from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.lzf import slow_load_advice
 from pyredis_cluster.persistence.rdb.opcodes import TYPE_NAMES
 from pyredis_cluster.server.errors import StartError
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _SLICE_NS: Final = 4_000_000
+_SLOW_LOAD_NS: Final = 1_000_000_000
 _FIRST_SLICE_BYTES: Final = 64 << 10
 _LEAST_SLICE_BYTES: Final = 4 << 10
 _LARGE_SLICE_BYTES: Final = 1 << 20
@@ -129,6 +131,8 @@ class Loading:
         """Whether loading may change the garbage collector, which it must not in the process of a user."""
         self._enables_gc = False
         self._slice_bytes = _FIRST_SLICE_BYTES
+        self._busy_ns = 0
+        """The time spent on the current load, without the waits between its slices."""
         self.keys_loaded = 0
         self.keys_expired = 0
         self.replication_note: ReplicationNote | None = None
@@ -269,7 +273,7 @@ class Loading:
         )
         self._enter(GATE_LOADING)
         try:
-            while not reader.advance(len(data)):
+            while not self._load_slice(reader, len(data)):
                 pass
         except RdbError as error:
             self._report(error)
@@ -283,7 +287,7 @@ class Loading:
         failure: Exception | None = None
         self._enter(GATE_LOADING)
         try:
-            while not source.advance(_LARGE_SLICE_BYTES):
+            while not self._load_slice(source, _LARGE_SLICE_BYTES):
                 pass
         except StartError as error:
             failure = error
@@ -387,11 +391,24 @@ class Loading:
             return is_done, (run.sink.keys_loaded - before) * delay_us / 1000
         limit = config.integer("loading-process-events-interval-bytes")
         slice_bytes = min(self._slice_bytes, limit)
-        started_ns = server.state.monotonic_ns()
-        is_done = run.source.advance(slice_bytes)
-        elapsed_ns = max(server.state.monotonic_ns() - started_ns, _SLICE_NS // 2)
+        before_ns = self._busy_ns
+        is_done = self._load_slice(run.source, slice_bytes)
+        elapsed_ns = max(self._busy_ns - before_ns, _SLICE_NS // 2)
         self._slice_bytes = max(slice_bytes * _SLICE_NS // elapsed_ns, _LEAST_SLICE_BYTES)
         return is_done, 0
+
+    def _load_slice(self, source: Source, budget: int) -> bool:
+        """Call `source.advance` and count its time. Warn once if the load is slow and liblzf is missing."""
+        state = self._server.state
+        before_ns = self._busy_ns
+        started_ns = state.monotonic_ns()
+        is_done = source.advance(budget)
+        self._busy_ns += state.monotonic_ns() - started_ns
+        if before_ns < _SLOW_LOAD_NS <= self._busy_ns:
+            advice = slow_load_advice()
+            if advice:
+                self._server.log.warning(f"Loading is slow. {advice}")
+        return is_done
 
     def _end(self, run: _Run, error: Exception | None) -> None:
         if self._run is not run:
@@ -404,6 +421,7 @@ class Loading:
         run.done(error)
 
     def _enter(self, gate_bit: int) -> None:
+        self._busy_ns = 0
         self._server.state.set_gate(gate_bit, True)
         self._server.state.expiry.is_held = True
         # Turn garbage collection off during loading: all new objects belong to the dataset, so none is

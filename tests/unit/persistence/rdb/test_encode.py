@@ -74,7 +74,7 @@ def test_strings(data: bytes, wire: bytes) -> None:
 
 
 def test_strings_beyond_20_bytes_are_compressed_where_wanted() -> None:
-    assert encode_string(b"x" * 100, True) == b"\xc3\x05\x40\x64" + b"\x00x\xe0\x5a\x00"
+    assert encode_string(b"x" * 100, True) == b"\xc3\x09\x40\x64" + b"\x01xx\xe0\x57\x00\x01xx"
     assert encode_string(b"x" * 20, True) == b"\x14" + b"x" * 20
     assert encode_string(bytes(range(100)), True) == b"\x40\x64" + bytes(range(100))
 

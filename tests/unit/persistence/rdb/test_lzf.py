@@ -17,7 +17,7 @@ def _implementation(request, monkeypatch):
         pytest.importorskip("lzf")
     else:
         monkeypatch.setitem(sys.modules, "lzf", None)
-    monkeypatch.setattr(lzf, "_fastest", lzf._fastest.__wrapped__)
+    monkeypatch.setattr(lzf, "_library", lzf._library.__wrapped__)
 
 
 @pytest.mark.parametrize(

@@ -1,41 +1,26 @@
+"""Compressing with liblzf, and what is written without it."""
+
 from __future__ import annotations
 
 import random
+import sys
+from types import ModuleType
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pyredis_cluster.persistence.rdb.lzf_compress import compress
+from pyredis_cluster.persistence.rdb import lzf
+from pyredis_cluster.persistence.rdb.encode_strings import encode_raw_string, encode_string
+from pyredis_cluster.persistence.rdb.lzf import compress, decompress_in_python, slow_load_advice
 
-
-def expand(packed: bytes) -> bytes:
-    """A simple decompressor that follows the description of the format."""
-    out = bytearray()
-    place = 0
-    while place < len(packed):
-        control = packed[place]
-        place += 1
-        if control < 32:
-            out += packed[place : place + control + 1]
-            place += control + 1
-            continue
-        length = control >> 5
-        if length == 7:
-            length += packed[place]
-            place += 1
-        start = len(out) - ((control & 31) << 8 | packed[place]) - 1
-        place += 1
-        assert start >= 0
-        for offset in range(length + 2):
-            out.append(out[start + offset])
-    return bytes(out)
+pytest.importorskip("lzf")
 
 
 def check(data: bytes) -> bytes | None:
     packed = compress(data)
     if packed is not None:
-        assert expand(packed) == data
+        assert decompress_in_python(packed, len(data)) == data
         assert len(packed) <= len(data) - 4
     return packed
 
@@ -68,7 +53,7 @@ def test_expands_to_the_same_with_few_letters(letters: int, size: int, rnd: rand
 def test_runs_of_one_byte_shrink_to_next_to_nothing(size: int) -> None:
     packed = check(b"x" * size)
     assert packed is not None
-    assert len(packed) <= 5 + size // 80
+    assert len(packed) <= 10 + size // 80
 
 
 @pytest.mark.parametrize("size", [128, 300, 9_000, 100_000])
@@ -76,32 +61,12 @@ def test_periods_shrink(size: int) -> None:
     data = (b"the quick brown fox " * size)[:size]
     packed = check(data)
     assert packed is not None
-    assert len(packed) < 30 + size // 60
+    assert len(packed) < 35 + size // 60
 
 
 def test_looks_no_further_back_than_the_format_reaches() -> None:
     block = random.Random(1).randbytes(9000)
     assert check(block + block) is None
-
-
-@pytest.mark.parametrize(
-    ("data", "size"),
-    [
-        (b"value:0000000000000001", 13),
-        (b"value:123".ljust(100, b"\0"), 14),
-        (b"123".rjust(100, b"0"), 9),
-        (b"0" * 20 + b"x" * 20, 25),
-        (b"x" * 250 + b"y", 7),
-    ],
-)
-def test_padding_is_found_in_short_strings(data: bytes, size: int) -> None:
-    packed = check(data)
-    assert packed is not None
-    assert len(packed) == size
-
-
-def test_short_strings_are_not_searched_further() -> None:
-    assert compress(b"the quick brown fox " * 6) is None
 
 
 @pytest.mark.parametrize("size", [0, 1, 20, 21, 100, 10_000])
@@ -114,4 +79,22 @@ def test_twenty_bytes_are_never_compressed() -> None:
 
 
 def test_takes_a_bytearray() -> None:
-    assert compress(bytearray(b"x" * 100)) == compress(b"x" * 100)
+    assert decompress_in_python(compress(bytearray(b"x" * 100)), 100) == b"x" * 100
+
+
+def test_there_is_no_advice_with_the_library() -> None:
+    assert slow_load_advice() == ""
+
+
+@pytest.mark.parametrize("module", [None, ModuleType("lzf")], ids=["missing", "another package"])
+def test_strings_stay_uncompressed_without_the_library(module, monkeypatch) -> None:
+    monkeypatch.setitem(sys.modules, "lzf", module)
+    monkeypatch.setattr(lzf, "_library", lzf._library.__wrapped__)
+    assert encode_string(b"x" * 100, True) == encode_raw_string(b"x" * 100)
+    assert "pip install python-neo-lzf" in slow_load_advice()
+
+
+def test_the_library_decompresses_large_strings_too(monkeypatch) -> None:
+    monkeypatch.delattr(lzf, "decompress_in_python")
+    literal = b"x" * 32
+    assert lzf.decompress((b"\x1f" + literal) * 400_000, 32 * 400_000) == literal * 400_000

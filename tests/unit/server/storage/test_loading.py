@@ -6,6 +6,7 @@ import gc
 
 import pytest
 
+from pyredis_cluster.persistence.rdb import lzf
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from tests.support import rdb
 from tests.support.inloop import peer, serving, until
@@ -77,6 +78,25 @@ async def test_fault_of_ours_is_logged_and_ends_it() -> None:
         assert [type(end) for end in ends] == [IndexError]
         assert "Failure while loading" in server.logged()
         assert not server.loading.is_active
+
+
+@pytest.mark.parametrize(("library", "slices", "warnings"), [(None, 9, 1), (None, 2, 0), (object(), 9, 0)])
+async def test_each_slow_load_without_liblzf_says_how_to_get_it(library, slices, warnings, monkeypatch):
+    class Slow:
+        position = 0
+
+        def advance(self, budget: int) -> bool:
+            self.position += 1
+            return self.position % slices == 0
+
+    source = Slow()
+    monkeypatch.setattr(lzf, "_library", lambda: library)
+    async with serving() as server:
+        monkeypatch.setattr(server.state, "monotonic_ns", lambda: source.position * 400_000_000)
+        server.loading.load_from(source, lambda error: None)
+        server.loading.begin_from(source, 100, lambda error: None)
+        await until(lambda: not server.loading.is_active)
+        assert sum("pip install python-neo-lzf" in line for line in server.logged()) == 2 * warnings
 
 
 async def test_aborted_load_tells_nobody() -> None:
