@@ -31,6 +31,12 @@ from pyredis_cluster.printable import printable
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
+_NEWER_OPTIONS = (
+    *("endpoint", "hosted"),
+    *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms"),
+)
+"""The options that `up` has gained since the first release with --detach."""
+
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
 def program() -> None:
@@ -99,7 +105,7 @@ def up(
         from pyredis_cluster.cli.up import detaching
 
         check_options(context)
-        for newer in ("endpoint", "hosted"):
+        for newer in _NEWER_OPTIONS:
             if options[newer] is None:
                 del options[newer]  # Clusters of earlier versions must keep their summary.
         summary = json.dumps([options, context.args], sort_keys=True)

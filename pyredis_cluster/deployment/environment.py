@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 FIELDS: Final = (
     *("url", "host", "port", "nodes", "username", "password"),
-    *("sentinels", "master_name", "tls_ca", "tls_cert", "tls_key"),
+    *("sentinels", "master_name", "sentinel_password", "tls_ca", "tls_cert", "tls_key"),
 )
 """The names that a template may have in braces. The standard variable for `url` is `REDIS_URL`, and so on."""
 
@@ -36,6 +36,7 @@ class Endpoints:
     master_name: str = ""
     certificates: Certificates | None = None
     endpoint: tuple[str, int] | None = None
+    sentinel_password: str = ""
 
     def fields(self) -> dict[str, str]:
         """The value for each name in `FIELDS`; empty if these servers have no such thing."""
@@ -50,6 +51,7 @@ class Endpoints:
             "password": self.password,
             "sentinels": ",".join([_address(*each) for each in self.sentinels]),
             "master_name": self.master_name,
+            "sentinel_password": self.sentinel_password,
             "tls_ca": files.ca if files else "",
             "tls_cert": files.client if files else "",
             "tls_key": files.client_key if files else "",

@@ -176,8 +176,11 @@ def chosen_use(values: dict[str, Any]) -> Callable[[Suite], Awaitable[int]]:
         raise click.UsageError(f"{check} and {tool} need all nodes in one process, not --processes.")
     if injects and values["directory"]:
         raise click.UsageError(f"{tool} cannot be used with --dir, because it deletes the data for each run.")
-    if (values["fault_jobs"] or 1) > 1 and values["port"]:
-        raise click.UsageError("--fault-jobs cannot be used with --port: each run needs ports of its own.")
+    for option, port in (("--port", values["port"]), ("--sentinel-port", values["sentinel_port"])):
+        if port and (values["fault_jobs"] or 1) > 1:
+            raise click.UsageError(
+                f"--fault-jobs cannot be used with {option}: each run needs ports of its own."
+            )
     try:
         return _checking(values) if checks else _injecting(values) if injects else run_once
     except ValueError as error:

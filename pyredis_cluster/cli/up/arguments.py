@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final
@@ -12,7 +13,16 @@ import click
 from click.core import ParameterSource
 
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, Wanted, directives_of
-from pyredis_cluster.cli.up.shape import Shape, UpError, as_before, remembered
+from pyredis_cluster.cli.up.shape import (
+    DOWN_AFTER_MS,
+    MASTER_NAME,
+    Monitoring,
+    Shape,
+    UpError,
+    as_before,
+    option_name,
+    remembered,
+)
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
@@ -22,6 +32,9 @@ WITH_DIRECTIVES: Final = {"ignore_unknown_options": True, "allow_extra_args": Tr
 """The settings of a click command that takes `--DIRECTIVE VALUE`."""
 
 _REPLICAS_OF_A_CLUSTER, _REPLICAS_OF_A_GROUP = 1, 2
+_SHAPE_OPTIONS = {"primaries", "replicas", "sentinels", "sentinel_port", "standalone", "endpoint", "hosted"}
+_MASTER_NAME = re.compile(r"""[^\s,'"\\]+""")
+"""Sentinels write the name without quotes in their files, and between commas in their messages."""
 
 
 class _Port(click.ParamType):  # type: ignore[type-arg]
@@ -61,6 +74,36 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             type=click.IntRange(1, 100),
             help="Use Sentinel instead of a cluster: start this many sentinels, plus a primary and its"
             " replicas.",
+        ),
+        click.option(
+            "--master-name",
+            metavar="NAME",
+            help=f"The name by which clients ask the sentinels for the primary.  [default: {MASTER_NAME}]",
+        ),
+        click.option(
+            "--sentinel-port",
+            metavar="PORT",
+            type=click.IntRange(1, HIGHEST_PORT),
+            help="Port of the first sentinel, such as 26379. The others use consecutive ports.  [default: the"
+            " port after the last server]",
+        ),
+        click.option(
+            "--sentinel-password",
+            metavar="PASSWORD",
+            help="The password that the sentinels require. The servers' password is set by --requirepass.",
+        ),
+        click.option(
+            "--quorum",
+            metavar="N",
+            type=click.IntRange(1, 100),
+            help="The number of sentinels that must agree that the primary is down.  [default: a majority]",
+        ),
+        click.option(
+            "--down-after-ms",
+            metavar="MS",
+            type=click.IntRange(1),
+            help="How long the primary may be silent before the sentinels or the endpoint replace it."
+            f"  [default: {DOWN_AFTER_MS}]",
         ),
         click.option(
             "--endpoint",
@@ -159,6 +202,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             shape = _placed(shape, given, values["directory"], held, at_random=for_tests)
         except UpError as error:
             raise click.ClickException(str(error)) from None
+        _check_sentinel_options(values, shape)
         options = UpOptions(
             shape,
             values["bind"],
@@ -169,14 +213,16 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             values["tls"],
             allows_faults=for_tests or has_page,
             check_for="".join(values.get("check_for", ())),
+            monitoring=_monitoring(values),
         )
-        yield Wanted(options, values["processes"], given & {"bind", "config_file", "announce"}, has_page)
+        yield Wanted(options, values["processes"], given, has_page)
 
 
 def check_options(context: click.Context) -> None:
     """Raise click.UsageError for options that are wrong whatever the ports and directories are."""
     _shape(context.params, _given(context))
     _directives(context)
+    _monitoring(context.params)
     _announced(context.params["announce"])
 
 
@@ -200,16 +246,51 @@ def _shape(values: dict[str, Any], given: set[str]) -> Shape:
         option = "--sentinels, which watch" if sentinels else "--standalone, which starts"
         if "primaries" in given and primaries != 1:
             raise click.UsageError(f"--primaries cannot be used with {option} one primary.")
-        if values["announce"]:
+        if standalone and values["announce"]:
             raise click.UsageError(
-                "--announce cannot be used with --sentinels: clients are told the addresses of --bind."
-                if sentinels
-                else "--announce cannot be used with --standalone: the server tells clients no address."
+                "--announce cannot be used with --standalone: the server tells clients no address."
             )
         primaries = 1
     if replicas is None:
         replicas = 0 if standalone else _REPLICAS_OF_A_GROUP if sentinels else _REPLICAS_OF_A_CLUSTER
-    return Shape(primaries, replicas, sentinels, values["port"], standalone, values["endpoint"])
+    return Shape(
+        primaries,
+        replicas,
+        sentinels,
+        values["port"],
+        standalone,
+        values["endpoint"],
+        sentinel_port=values["sentinel_port"],
+    )
+
+
+def _monitoring(values: dict[str, Any]) -> Monitoring:
+    """The options for sentinels. Raises click.UsageError."""
+    name = MASTER_NAME if values["master_name"] is None else values["master_name"]
+    if not (name.isprintable() and _MASTER_NAME.fullmatch(name)):
+        raise click.BadParameter(
+            f"{name!r} is not a name without spaces, commas, quotes and backslashes",
+            param_hint="--master-name",
+        )
+    return Monitoring(name, values["quorum"], values["down_after_ms"], values["sentinel_password"])
+
+
+def _check_sentinel_options(values: dict[str, Any], shape: Shape) -> None:
+    """Raise click.UsageError for options of sentinels that cannot work with these nodes."""
+    if not shape.sentinels:
+        for name in ("master_name", "sentinel_port", "sentinel_password", "quorum"):
+            if values[name] is not None:
+                raise click.UsageError(f"{option_name(name)} needs --sentinels.")
+        if values["down_after_ms"] and not (shape.standalone and shape.endpoint):
+            raise click.UsageError("--down-after-ms needs --sentinels, or --standalone with --endpoint.")
+    if values["quorum"] and values["quorum"] > shape.sentinels:
+        raise click.UsageError(f"--quorum cannot be more than the number of sentinels, {shape.sentinels}.")
+    if not shape.sentinel_port:
+        return
+    if shape.sentinel_ports[-1] > HIGHEST_PORT:
+        raise click.BadParameter(f"too high for {shape.sentinels} sentinels", param_hint="--sentinel-port")
+    if shared := set(shape.sentinel_ports).intersection(shape.consecutive_ports):
+        raise click.BadParameter(f"the servers need port {min(shared)}", param_hint="--sentinel-port")
 
 
 def _hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
@@ -273,14 +354,14 @@ def _placed(
     """
     before = remembered(directory)
     if before is not None:
-        compared = {"primaries", "replicas", "sentinels", "standalone", "endpoint", "hosted"}
-        return as_before(wanted, before.shape, given & (compared | {"port"} if wanted.port else compared))
+        compared = _SHAPE_OPTIONS | {"port"} if wanted.port else _SHAPE_OPTIONS
+        return as_before(wanted, before.shape, given & compared)
     if not wanted.port:
         from pyredis_cluster.cli.up.free_ports import first_free
 
         reservation = held.enter_context(contextlib.closing(first_free(wanted, at_random=at_random)))
         return replace(wanted, port=min(reservation.ports))
-    highest = wanted.ports[-1] + (BUS_PORT_OFFSET if wanted.is_cluster else 0)
+    highest = wanted.consecutive_ports[-1] + (BUS_PORT_OFFSET if wanted.is_cluster else 0)
     if highest > HIGHEST_PORT:
         raise click.BadParameter(f"too high for {len(wanted.ports)} nodes", param_hint="--port")
     return wanted

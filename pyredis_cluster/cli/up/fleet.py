@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.member import UpNode
 from pyredis_cluster.cli.up.obstacles import Obstacle, unless_hindered
-from pyredis_cluster.cli.up.options import DOWN_AFTER_MS, READY_S, NodePlan, UpOptions, node_config
+from pyredis_cluster.cli.up.options import READY_S, NodePlan, UpOptions, node_config
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save, complain
 from pyredis_cluster.cli.up.sentinels import found_group
-from pyredis_cluster.cli.up.shape import UpError, write_privately
+from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.place import Place
@@ -58,7 +58,8 @@ class Fleet(Place[Any]):
         self._reserved = contextlib.ExitStack()
         self.deployment = self._deployment_of(list(map(self._node_of, plans)))
         if (shape := options.shape).endpoint:
-            self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, DOWN_AFTER_MS / 1000)
+            down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
+            self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
         self._operations = Operations(self.deployment)
         self._operations_under_way = 0
 

@@ -19,12 +19,14 @@ def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
     The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package
     do not take reserved ports. Raises UpError.
     """
-    count = len(shape.all_ports)
+    count = len(shape.consecutive_ports)
     firsts = list(range(PORTS.start if at_random else _FIRST, PORTS.stop - count, _STEP))
     if at_random:
         random.shuffle(firsts)
     for first in firsts:
         row = range(first, first + count)
+        if shape.sentinel_port and not set(row).isdisjoint(shape.sentinel_ports):
+            continue
         if taken("::1", row):  # A reservation covers only 127.0.0.1.
             continue
         with contextlib.suppress(RuntimeError):

@@ -29,6 +29,7 @@ from pyredis_cluster.cli.up.options import (
     without_refused,
 )
 from pyredis_cluster.cli.up.report import complain, notes_of
+from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.server.errors import StartError
@@ -108,6 +109,11 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
             plans = plan(options, directory)
             if last is not None and not last.host:
                 _mark_old_files(options, plans)
+            if last is not None and last.monitoring.master_name != options.monitoring.master_name:
+                rename_master(plans, last.monitoring.master_name, options.monitoring.master_name)
+                # The files have the new name now, even if this start fails.
+                monitoring = replace(last.monitoring, master_name=options.monitoring.master_name)
+                remember(directory, replace(last, monitoring=monitoring))
             start = this_start(chosen, options.host, config)
             notes = notes_of(options, config, last)
             make_fleet = launch(options, plans)
@@ -233,9 +239,11 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
     if shape.is_cluster:
         bus_ports = range(ports[0] + BUS_PORT_OFFSET, ports[-1] + BUS_PORT_OFFSET + 1)
     for host in [client_host([address]) for address in options.addresses]:
-        if not (missing := taken(host, [*shape.all_ports, *bus_ports])):
+        if not (missing := taken(host, sorted({shape.port, *ports, *bus_ports}))):
             continue
         remedy = "`--port auto` finds free ports, `--port N` names others."
+        if shape.sentinel_port and not set(missing).isdisjoint(shape.sentinel_ports):
+            remedy = "`--sentinel-port N` names other ports for the sentinels."
         if remembered(options.directory) is not None:
             remedy = f"The nodes in {options.directory} need the ports of their last start."
         return f"{describe_taken(missing, bus_ports, host)}\nNothing was started. {remedy}"

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.up.files import INPUT_FILES, locate_files, share_files
 from pyredis_cluster.cli.up.login import REPLICAS, login_for, with_acl_file
-from pyredis_cluster.cli.up.shape import LastStart, Shape, UpError
+from pyredis_cluster.cli.up.shape import MASTER_NAME as MASTER_NAME
+from pyredis_cluster.cli.up.shape import LastStart, Monitoring, Shape, UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
 from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
@@ -27,9 +28,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
 
 HIGHEST_PORT = 65535
-MASTER_NAME = "mymaster"
-DOWN_AFTER_MS = 5000
-"""How long a primary may be silent before the sentinels or the endpoint replace it."""
 READY_S = 60.0
 """The timeout in seconds for all nodes to become ready. Callers add one second per node."""
 
@@ -72,7 +70,12 @@ _DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-
 _VERSIONS = frozenset(("redis-version", "valkey-version"))
 _SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
 """Sections of the directive table that also apply to sentinels, which have neither data nor a password."""
-_NEWER_FOR_SENTINELS = ("extended-redis-compatibility", "log-format", "log-timestamp-format")
+_OTHERS_FOR_SENTINELS = (
+    "cluster-announce-to-clients",
+    "extended-redis-compatibility",
+    "log-format",
+    "log-timestamp-format",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +99,7 @@ class UpOptions:
     certificates: str = ""
     allows_faults: bool = False
     check_for: str = ""
+    monitoring: Monitoring = field(default_factory=Monitoring)
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -204,6 +208,11 @@ def _similar(name: str) -> str:
         "primaries",
         "replicas",
         "sentinels",
+        "master-name",
+        "sentinel-port",
+        "sentinel-password",
+        "quorum",
+        "down-after-ms",
         "standalone",
         "endpoint",
         "hosted",
@@ -218,7 +227,7 @@ def _similar(name: str) -> str:
     return f" Did you mean --{similar}?" if similar else ""
 
 
-def with_options_of(last: LastStart, options: UpOptions, given: Iterable[str]) -> UpOptions:
+def with_options_of(last: LastStart, options: UpOptions, given: Collection[str]) -> UpOptions:
     """Return `options`, with missing values taken from the last start in the same directory.
 
     `given` names the fields that the command line has set. A directive replaces all lines that the last start
@@ -237,6 +246,8 @@ def with_options_of(last: LastStart, options: UpOptions, given: Iterable[str]) -
     if options.tls and not last.tls:
         raise UpError("The directory holds nodes without TLS: leave --tls out, or give another --dir.")
     kept["tls"] = last.tls
+    monitoring = {name: value for name, value in asdict(options.monitoring).items() if name in given}
+    kept["monitoring"] = replace(last.monitoring, **monitoring)
     new = options.directives.split(b"\n") if options.directives else []
     renewed = {_directive_name(line) for line in new}
     if renewed & _VERSIONS:
@@ -273,7 +284,9 @@ def kept_directives(last: LastStart | None, options: UpOptions) -> list[str]:
 
 
 def has_secrets(options: UpOptions) -> bool:
-    """Whether a directive in `options` is a password."""
+    """Whether the options contain a password."""
+    if options.monitoring.sentinel_password:
+        return True
     names = map(_directive_name, options.directives.split(b"\n"))
     return any(name.endswith(("pass", "auth")) for name in names)
 
@@ -297,8 +310,6 @@ def with_bind_of_file(options: UpOptions) -> UpOptions:
     if options.config_file and not options.bind:
         bind = shared_config(options).words("bind")
         options = replace(options, bind=() if bind == options.addresses else bind)
-    if options.shape.sentinels and options.is_for_all_addresses:
-        raise UpError("Sentinels tell clients one address of each server: give that to --bind.")
     return options
 
 
@@ -387,6 +398,7 @@ def this_start(options: UpOptions, host: str, config: Config) -> LastStart:
         options.directives,
         {name: config.text(name) for name in _DATA_FILES},
         options.tls,
+        options.monitoring,
     )
 
 
@@ -495,7 +507,7 @@ def sentinel_lines(options: UpOptions) -> list[bytes]:
     known = names_of(config.version)
     lines = [
         line.text
-        for name in (*names, *_NEWER_FOR_SENTINELS)
+        for name in (*names, *_OTHERS_FOR_SENTINELS)
         if name in known and config.name_in_file(name) and name not in _DECIDED and name != "databases"
         for line in known[name].kind.rewritten(name.encode(), config.value(name), config.default(name))
     ]
@@ -537,8 +549,10 @@ def _defaults(options: UpOptions) -> bytes:
         # more.
         "repl-diskless-sync-delay 0",
     ]
+    if not options.shape.standalone:
+        lines.append(f"cluster-announce-to-clients {announce_rules(options)}")
     if options.shape.is_cluster:
-        lines += ["databases 1", f"cluster-announce-to-clients {announce_rules(options)}"]
+        lines.append("databases 1")
     elif options.own_host:
         lines.append(f"replica-announce-ip {options.own_host}")
     if options.tls:

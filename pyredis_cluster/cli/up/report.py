@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.login import CLIENTS, Login, is_open, login_for
 from pyredis_cluster.cli.up.options import (
-    MASTER_NAME,
     UpOptions,
     ignored_names,
     kept_directives,
@@ -56,7 +55,8 @@ def report_of(server: Server) -> NodeReport:
     """The role and the slots that a running server has now."""
     report = NodeReport(server.config.client_port, PRIMARY, os.getpid())
     if server.sentinel is not None:
-        return replace(report, role=SENTINEL, node_id=server.sentinel.my_id.decode())
+        password = server.config.text("requirepass")
+        return replace(report, role=SENTINEL, node_id=server.sentinel.my_id.decode(), password=password)
     login = login_for(server.config, CLIENTS)
     report = replace(report, user=login.user, password=login.password)
     if server.cluster is not None:
@@ -124,7 +124,11 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport], web: str = "") 
         files = certificates_in(options.certificates)
         result["tls"] = {"ca": files.ca, "cert": files.client, "key": files.client_key}
     if watching:
-        result |= {"master_name": MASTER_NAME, "sentinels": watching}
+        result |= {
+            "master_name": options.monitoring.master_name,
+            "sentinels": watching,
+            "sentinel_password": _sentinel_password(reports) or None,
+        }
     if web:
         result["web"] = web
     return json.dumps(result | {"directory": options.directory})
@@ -140,7 +144,8 @@ def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints
         [(options.host, each.port) for each in servers],
         *_login(reports),
         sentinels=sentinels,
-        master_name=MASTER_NAME if sentinels else "",
+        master_name=options.monitoring.master_name if sentinels else "",
+        sentinel_password=_sentinel_password(reports),
         certificates=certificates_in(options.certificates) if options.tls else None,
         endpoint=(options.host, options.shape.port) if options.shape.endpoint else None,
     )
@@ -149,6 +154,10 @@ def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints
 def _login(reports: Iterable[NodeReport]) -> Login:
     """How clients sign in to the servers."""
     return next((Login(each.user, each.password) for each in reports if each.role != SENTINEL), Login())
+
+
+def _sentinel_password(reports: Iterable[NodeReport]) -> str:
+    return next((each.password for each in reports if each.role == SENTINEL), "")
 
 
 def table(
@@ -212,7 +221,11 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
         lines.append(f"  The nodes refuse what {profile.title} is documented to refuse.")
     sentinels = [name(each) for each in reports if each.role == SENTINEL]
     if sentinels:
-        lines += ["", "  sentinels of " + MASTER_NAME, *[f"  {each}" for each in sentinels]]
+        lines += [
+            "",
+            "  sentinels of " + options.monitoring.master_name,
+            *[f"  {each}" for each in sentinels],
+        ]
     return lines
 
 
@@ -274,17 +287,23 @@ def _connecting(options: UpOptions, reports: Sequence[NodeReport], login: Login)
             ("redis-py", f'Redis("{host}", {port}{py_login})'),
         ]
     else:
-        sentinel_port = shape.ports[shape.server_count]
+        sentinel_port, name = shape.sentinel_ports[0], options.monitoring.master_name
+        cli_sentinel = tls
+        if password := _sentinel_password(reports):
+            cli_sentinel = f" --no-auth-warning -a {_for_shell(password)}{tls}"
+            py_tls = ", **tls" if options.tls else ""
+            py_sentinel = f", sentinel_kwargs=dict(password={password!r}{py_tls}){py_tls}"
         rows = [
             (client, f"{client} {cli} {port}{cli_login}"),
             (
                 "sentinel",
-                f"{client} {cli} {sentinel_port}{tls} sentinel get-master-addr-by-name {MASTER_NAME}",
+                f"{client} {cli} {sentinel_port}{cli_sentinel}"
+                f" sentinel get-master-addr-by-name {_for_shell(name)}",
             ),
             *tls_row,
             (
                 "redis-py",
-                f'Sentinel([("{host}", {sentinel_port})]{py_sentinel}).master_for("{MASTER_NAME}"{py_login})',
+                f'Sentinel([("{host}", {sentinel_port})]{py_sentinel}).master_for("{name}"{py_login})',
             ),
         ]
     return [f"  {name:<14}{text}" for name, text in rows]
@@ -314,6 +333,8 @@ def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list
         notes.append(f"As in the last start: {', '.join([f'--{name}' for name in again])}.")
     if not options.is_local and is_open(config):
         notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
+    if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:
+        notes.append("Anyone who can reach this host can use the sentinels. Set --sentinel-password.")
     if options.directory is None:
         notes.append("Data is not saved. Use --dir DIRECTORY to keep it.")
     elif config.flag("appendonly") or config.save_points:

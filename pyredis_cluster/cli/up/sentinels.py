@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import os
 import random
-from collections.abc import Sequence
+import re
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.login import SENTINELS, login_for
+from pyredis_cluster.cli.up.login import SENTINELS, Login, login_for
 from pyredis_cluster.cli.up.options import (
-    DOWN_AFTER_MS,
-    MASTER_NAME,
     NodePlan,
     RefusedLineError,
     UpOptions,
@@ -23,7 +22,7 @@ from pyredis_cluster.cli.up.options import (
     node_config,
     sentinel_lines,
 )
-from pyredis_cluster.cli.up.shape import UpError, write_privately
+from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8
@@ -35,11 +34,7 @@ if TYPE_CHECKING:
 
 _FAILOVER_TIMEOUT_MS = 60_000
 _ID_COUNT = 16**40
-_MONITOR = ("sentinel", "monitor", MASTER_NAME)
-_EPOCH = ("sentinel", "config-epoch", MASTER_NAME)
-_ANNOUNCE_IP = ("sentinel", "announce-ip")
-_AUTH_USER = ("sentinel", "auth-user", MASTER_NAME)
-_AUTH_PASS = ("sentinel", "auth-pass", MASTER_NAME)
+_MONITOR = ("sentinel", "monitor")
 
 
 def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
@@ -50,7 +45,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    agreed_port = _agreed_primary(sentinels)
+    agreed_port = _agreed_primary(sentinels, options.monitoring.master_name)
     primary_port = agreed_port or servers[0].port
     # The first server comes last, so that its file shows that all were written.
     for node in reversed(servers) if agreed_port or not os.path.exists(servers[0].conf_file) else ():
@@ -59,40 +54,67 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
         is_primary = node.port == primary_port
         _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
     login = login_for(node_config(options, servers[0]), SENTINELS, "sentinels" if sentinels else "")
-    ids = [f"{random.randrange(_ID_COUNT):040x}" for _ in sentinels]
-    for node, my_id in zip(sentinels, ids, strict=True):
+    ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
+    for node in sentinels:
         if not os.path.exists(node.conf_file):
-            others = [
-                (its_id, each.port) for its_id, each in zip(ids, sentinels, strict=True) if its_id != my_id
-            ]
-            ports = [each.port for each in servers]
-            quorum = len(sentinels) // 2 + 1
-            lines = [
-                *known_lines(MASTER_NAME, options.host, ports[0], quorum, ports[1:], others, my_id),
-                f"sentinel down-after-milliseconds {MASTER_NAME} {DOWN_AFTER_MS}",
-                f"sentinel failover-timeout {MASTER_NAME} {_FAILOVER_TIMEOUT_MS}",
-            ]
-            write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))
-        if options.own_host:
-            _set_line(node.conf_file, _ANNOUNCE_IP, options.own_host)
-        _set_line(node.conf_file, _AUTH_USER, _quoted(login.user))
-        _set_line(node.conf_file, _AUTH_PASS, _quoted(login.password))
+            _write_new_file(options, node, primary_port, ids)
+        _apply_options(options, node.conf_file, login)
 
 
-def _agreed_primary(sentinels: Sequence[NodePlan]) -> int:
+def _write_new_file(options: UpOptions, node: NodePlan, primary_port: int, ids: Mapping[int, str]) -> None:
+    """Write the file of a sentinel that knows all nodes. `ids` has the id of each sentinel, by port."""
+    name = options.monitoring.master_name
+    majority = len(ids) // 2 + 1
+    replica_ports = [port for port in options.shape.server_ports if port != primary_port]
+    others = [(its_id, port) for port, its_id in ids.items() if port != node.port]
+    lines = [
+        *known_lines(name, options.host, primary_port, majority, replica_ports, others, ids[node.port]),
+        f"sentinel down-after-milliseconds {name} {DOWN_AFTER_MS}",
+        f"sentinel failover-timeout {name} {_FAILOVER_TIMEOUT_MS}",
+    ]
+    write_privately(node.conf_file, "".join([f"{line}\n" for line in lines]))
+
+
+def _apply_options(options: UpOptions, path: str, login: Login) -> None:
+    """Put the options of this start into the file of a sentinel. `login` is for the servers."""
+    wanted = options.monitoring
+    name = wanted.master_name
+    if options.own_host:
+        _set_line(path, ("sentinel", "announce-ip"), options.own_host)
+    if wanted.sentinel_password is not None:
+        _set_line(path, ("requirepass",), _quoted(wanted.sentinel_password))
+        _set_line(path, ("user", "default"), "")  # That line has the hash of the previous password.
+    monitored = _values(path, (*_MONITOR, name))
+    if not monitored:  # after SENTINEL REMOVE
+        return
+    if wanted.quorum is not None:
+        _set_line(path, (*_MONITOR, name), " ".join([*monitored[:2], str(wanted.quorum)]))
+    if wanted.down_after_ms is not None:
+        _set_line(path, ("sentinel", "down-after-milliseconds", name), str(wanted.down_after_ms))
+    _set_line(path, ("sentinel", "auth-user", name), _quoted(login.user))
+    _set_line(path, ("sentinel", "auth-pass", name), _quoted(login.password))
+
+
+def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
+    """Replace the master name in the files of the sentinels. Raises OSError and UpError."""
+    with_old_name = re.compile(rf"^(sentinel \S+ ){re.escape(old)}(?= )", re.MULTILINE)
+    for node in plans:
+        if node.is_sentinel and os.path.exists(node.conf_file):
+            text = "".join(_read(node.conf_file))
+            write_privately(node.conf_file, with_old_name.sub(lambda found: found[1] + new, text))
+
+
+def _agreed_primary(sentinels: Sequence[NodePlan], name: str) -> int:
     """The port of the primary that the sentinels have agreed on last; 0 if they have no files yet.
 
     Each sentinel's configuration file names a primary. The file with the highest epoch is the newest.
     """
     newest, port = -1, 0
     for node in sentinels:
-        values: dict[tuple[str, ...], list[str]] = {}
-        for line in _read(node.conf_file):
-            words = _words(line)
-            values[tuple(words[:3])] = words[3:]
-        epoch = int(values.get(_EPOCH, ["0"])[0])
-        if _MONITOR in values and epoch > newest:
-            newest, port = epoch, int(values[_MONITOR][1])
+        monitored = _values(node.conf_file, (*_MONITOR, name))
+        epoch, *_ = _values(node.conf_file, ("sentinel", "config-epoch", name)) or ["0"]
+        if monitored and int(epoch) > newest:
+            newest, port = int(epoch), int(monitored[1])
     return port
 
 
@@ -103,6 +125,14 @@ def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
         return load_config(CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True))
     except ConfigFileError as error:
         raise RefusedLineError(error) from None
+
+
+def _values(path: str, name: tuple[str, ...]) -> list[str]:
+    """The words after `name` in the last line of that directive in a file; none if there is no such line."""
+    for words in map(_words, reversed(_read(path))):
+        if tuple(words[: len(name)]) == name:
+            return words[len(name) :]
+    return []
 
 
 def _set_line(path: str, name: tuple[str, ...], value: str) -> None:

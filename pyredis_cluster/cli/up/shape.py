@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
@@ -14,6 +14,10 @@ from pyredis_cluster.server.storage.files import WRITE, rename
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.endpoint import OldConnections
     from pyredis_cluster.deployment.profiles.profile import Profile
+
+MASTER_NAME = "mymaster"
+DOWN_AFTER_MS = 5000
+"""How long a primary may be silent by default before the sentinels or the endpoint replace it."""
 
 _FILE_NAME = "cluster.json"
 _ENCODING = "latin-1"
@@ -30,7 +34,8 @@ class Shape:
 
     `replicas` is the number for each primary. With sentinels or `standalone` there is one primary, and it
     does not run in cluster mode. `endpoint` is the value of that option. An endpoint has the first port.
-    `hosted` is the name of a profile, or the absolute path of its file.
+    `hosted` is the name of a profile, or the absolute path of its file. `sentinel_port` is the port of the
+    first sentinel; without it, the sentinels follow the servers.
     """
 
     primaries: int
@@ -40,6 +45,7 @@ class Shape:
     standalone: bool = False
     endpoint: OldConnections | None = None
     hosted: str | None = None
+    sentinel_port: int | None = None
 
     def profile(self) -> Profile | None:
         """Read the profile that `hosted` names. Raises UpError."""
@@ -58,20 +64,44 @@ class Shape:
         return self.primaries * (1 + self.replicas)
 
     @property
-    def ports(self) -> range:
-        """The ports of all nodes, the primaries first and the sentinels last."""
+    def server_ports(self) -> range:
+        """The ports of the servers, the primaries first."""
         first = self.port + bool(self.endpoint)
-        return range(first, first + self.server_count + self.sentinels)
+        return range(first, first + self.server_count)
 
     @property
-    def all_ports(self) -> range:
-        """The ports of the endpoint and of all nodes."""
-        return range(self.port, self.ports.stop)
+    def sentinel_ports(self) -> range:
+        """The ports of the sentinels."""
+        first = self.sentinel_port or self.server_ports.stop
+        return range(first, first + self.sentinels)
+
+    @property
+    def ports(self) -> Sequence[int]:
+        """The ports of all nodes, the primaries first and the sentinels last."""
+        if self.sentinel_port:
+            return [*self.server_ports, *self.sentinel_ports]
+        return range(self.server_ports.start, self.sentinel_ports.stop)
+
+    @property
+    def consecutive_ports(self) -> range:
+        """The ports from `port` on: of the endpoint, the servers, and sentinels that follow the servers."""
+        last = self.server_ports if self.sentinel_port else self.sentinel_ports
+        return range(self.port, last.stop)
 
     @property
     def is_cluster(self) -> bool:
         """Whether the nodes form a cluster."""
         return not (self.sentinels or self.standalone)
+
+
+@dataclass(frozen=True, slots=True)
+class Monitoring:
+    """The options for sentinels. For an option that is None, they keep the value in their own files."""
+
+    master_name: str = MASTER_NAME
+    quorum: int | None = None
+    down_after_ms: int | None = None
+    sentinel_password: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +122,7 @@ class LastStart:
     directives: bytes = b""
     data_files: Mapping[str, str] = field(default_factory=dict)
     tls: bool = False
+    monitoring: Monitoring = Monitoring()
 
 
 def remembered(directory: str | None) -> LastStart | None:
@@ -117,12 +148,20 @@ def _from_json(found: Any) -> LastStart:
     )
     standalone = bool(found.get("standalone"))
     shape = Shape(
-        primaries, replicas, sentinels, port, standalone, found.get("endpoint"), found.get("hosted")
+        primaries,
+        replicas,
+        sentinels,
+        port,
+        standalone,
+        found.get("endpoint"),
+        found.get("hosted"),
+        found.get("sentinel_port"),
     )
     options = dict(found.get("options", {}))
     if options:
         options["bind"] = tuple(options["bind"])
         options["directives"] = options["directives"].encode(_ENCODING)
+        options["monitoring"] = Monitoring(**options.get("monitoring", {}))
     return LastStart(shape, **options)
 
 
@@ -154,9 +193,15 @@ def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
     for name in sorted(given):
         if getattr(shape, name) != getattr(before, name):
             value = getattr(before, name)
-            how = f"without --{name}" if value is None or value is False else f"with --{name} {value}"
+            option = option_name(name)
+            how = f"without {option}" if value is None or value is False else f"with {option} {value}"
             raise UpError(
-                f"The directory holds nodes that were started {how}: leave --{name} out, or give"
+                f"The directory holds nodes that were started {how}: leave {option} out, or give"
                 " another --dir."
             )
     return before
+
+
+def option_name(field_name: str) -> str:
+    """The command-line option for a field of `Shape` or `Monitoring`."""
+    return "--" + field_name.replace("_", "-")

@@ -23,11 +23,14 @@ def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
     needs_login = bool(endpoints.username or endpoints.password)
     login = Credentials(endpoints.username or None, endpoints.password if needs_login else None, tls)
     sentinels = {f"{host}:{port}" for host, port in endpoints.sentinels}
+    sentinel_login = Credentials(None, endpoints.sentinel_password or None, tls)
     watched = WatchedNodes(
-        lambda to: Credentials(tls=tls) if to in sentinels else login, timeline=fleet.timeline
+        lambda to: sentinel_login if to in sentinels else login,
+        timeline=fleet.timeline,
+        master_name=endpoints.master_name,
     )
     if not fleet.is_local:
-        seeds = [Address(options.host, port, 0) for port in options.shape.ports]
+        seeds = [Address(options.host, node.port, 0) for node in fleet.deployment.nodes]
         note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
         return live_page(replace(watched, seeds=seeds, note=note))
     keeps_data = options.directory is not None

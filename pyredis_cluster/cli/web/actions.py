@@ -67,7 +67,8 @@ class Actions:
         self._client.close()
 
     def _order(self, fields: Mapping[str, object]) -> Order:
-        return Order(fields, self._survey(), [f"{each.host}:{each.port}" for each in self._watched.members()])
+        own = [f"{each.host}:{each.port}" for each in self._watched.members()]
+        return Order(fields, self._survey(), own, self._watched.master_name)
 
     async def _plan(self, fields: Mapping[str, object]) -> Plan:
         name, order = str(fields.get("action")), self._order(fields)

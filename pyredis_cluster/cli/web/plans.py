@@ -14,7 +14,6 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.protocol.words import quote_word
 
 _WORDS_SHOWN: Final = 12
-_MASTER_NAME: Final = "mymaster"
 
 
 class Step(NamedTuple):
@@ -50,10 +49,13 @@ class Plan(NamedTuple):
 class Order:
     """A request of the page for an action. All methods raise RefusalError if it does not fit the nodes."""
 
-    def __init__(self, fields: Mapping[str, object], survey: Survey, own: Sequence[str]) -> None:
+    def __init__(
+        self, fields: Mapping[str, object], survey: Survey, own: Sequence[str], master_name: str
+    ) -> None:
         """`own` are the addresses of the nodes that FAULT can reach."""
         self.fields = fields
         self.survey = survey
+        self.master_name = master_name
         self._own = own
 
     def node(self, field: str = "node") -> Facts:
@@ -131,7 +133,7 @@ def fail_over(order: Order) -> Plan:
     """Promote a replica of a cluster, or have a sentinel promote one."""
     node = order.node()
     if node.role == "sentinel":
-        step = Step(node.address, ("SENTINEL", "FAILOVER", _MASTER_NAME))
+        step = Step(node.address, ("SENTINEL", "FAILOVER", order.master_name))
         return Plan(f"Have {node.address} promote a replica", [step])
     mode = ["TAKEOVER"] if order.fields["action"] == "takeover" else []
     title = f"Promote {node.address}" + (" without an election" if mode else "")

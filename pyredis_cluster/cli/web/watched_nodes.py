@@ -40,3 +40,4 @@ class WatchedNodes:
     is_read_only: bool = False
     note: str = ""
     poll_s: float = 0.5
+    master_name: str = "mymaster"
