@@ -40,6 +40,10 @@ VARIABLES = {
     "PYTEST_CURRENT_TEST": ("the bug finders", "Set by pytest: the running test, and its phase."),
     "REDISCLI_AUTH": ("`pyredis-cli`, `status`, `cluster`", "The password, unless an option gives one."),
     "UPSTART_JOB": ("a server with `supervised`", "Says that Upstart has started the server."),
+    "XDG_STATE_HOME": (
+        "`up`, `run`",
+        "Holds the files of nodes [without `--dir`](up.md#without-a-directory).",
+    ),
 }
 """Who reads each environment variable, and its meaning. A test compares the names with the source."""
 

@@ -37,6 +37,7 @@ def rewritten(
     *,
     sentinel: SentinelState | None = None,
     writes_defaults: bool = False,
+    inherited: Config | None = None,
 ) -> bytes:
     """The new content of a configuration file that contains `old_text` now (empty for a new file).
 
@@ -44,12 +45,21 @@ def rewritten(
     these are removed. With `writes_defaults`, directives that have their default value get a line, too.
     `sentinel` is the complete state of a sentinel; None keeps its lines. Lines that cannot be parsed become
     comments that begin with `# ???`.
+
+    A file that is loaded on top of an `inherited` configuration gets only the values that differ from it.
     """
     page = _Page(old_text, is_sentinel=config.is_sentinel)
     for name, directive in config.directives.items():
-        value = config.value(name)
+        value = config.present_value(name)
         written = config.name_in_file(name)
-        lines = directive.kind.rewritten(written.encode(), value, config.default(name))
+        if inherited is None:
+            lines = directive.kind.rewritten(written.encode(), value, config.default(name))
+        elif value == inherited.value(name):
+            lines = []
+        else:
+            lines = directive.kind.rewritten(written.encode(), value, inherited.value(name))
+            # An empty password usually needs no line, but here it has to replace the inherited one.
+            lines = lines or [Line(written.encode() + b' ""', True)]
         if not written or (name == "save" and config.is_sentinel):
             lines = []
         if name == "replicaof" and config.flag("cluster-enabled"):
@@ -59,7 +69,8 @@ def rewritten(
         page.replace("user", [])
     elif users is not None:
         page.replace("user", [Line(b"user " + user, True) for user in users])
-    page.replace("loadmodule", [Line(b"loadmodule " + b" ".join(module), True) for module in config.modules])
+    modules = [each for each in config.modules if inherited is None or each not in inherited.modules]
+    page.replace("loadmodule", [Line(b"loadmodule " + b" ".join(module), True) for module in modules])
     if sentinel is not None:
         for option, text, always in sentinel:
             page.put(option.decode(), Line(text, always))

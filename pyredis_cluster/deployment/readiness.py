@@ -130,6 +130,11 @@ async def states_of(nodes: Iterable[Member]) -> list[State]:
     return [state for node in nodes if (state := await node.look(state_of)) is not None]
 
 
+def members_among(states: Sequence[State]) -> Sequence[State]:
+    """Leave out the nodes that have left their cluster, as after `del-node`, unless all have."""
+    return [state for state in states if state.slot_count or len(state.view) != 1] or states
+
+
 def are_serving(states: Sequence[State]) -> bool:
     """Whether each server serves clients, and each sentinel reaches all these nodes."""
     ports = {state.port for state in states if state.watched is None}

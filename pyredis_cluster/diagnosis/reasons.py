@@ -11,6 +11,7 @@ from pyredis_cluster.diagnosis.outlook import Outlook
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 from pyredis_cluster.diagnosis.wording import agreeing, listed
+from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 _NAME = re.compile(r"\S+:\d+")
 
@@ -69,6 +70,8 @@ def hindrance(node: Facts) -> str:
     """What fails for a starting node, such as `gets no answer from …`. Empty if it only has to wait."""
     others = [each for each in node.beliefs.values() if each is not node.itself]
     if node.role == "sentinel":
+        if not others:
+            return "monitors no primary: SENTINEL MONITOR adds one"
         for each in others:
             if each.doubt:
                 return f"gets no answer from the server on port {_port(each)}"
@@ -82,6 +85,10 @@ def hindrance(node: Facts) -> str:
     for each in others:
         if each.silent_ms:
             return f"gets no answer from {each.address.rpartition(':')[0]}:{each.bus_port} on the cluster bus"
+    if node.is_cluster and not node.is_ok:
+        served = sum(each.slots.bit_count() for each in node.beliefs.values() if each.doubt != "lost")
+        if served < SLOT_COUNT:
+            return f"knows an owner for only {served} of {SLOT_COUNT} slots"
     return ""
 
 

@@ -175,7 +175,7 @@ with open(fd, "r+b", buffering=0) as screen:
 @pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
 def test_no_node_outlives_a_kill(tmp_path: Path, way: tuple[str, ...]) -> None:
     words = ("run", "--replicas", "0", *way, *python(WAITS))
-    temporary = dict.fromkeys(("TMPDIR", "TEMP"), str(tmp_path))
+    temporary = {"XDG_STATE_HOME": str(tmp_path)}
     with started(OURS, *words, directory=tmp_path, environment=temporary) as process:
         wait_until(lambda: process.text().endswith("\n"))
         _, nodes, pid = process.text().split()

@@ -38,7 +38,7 @@ def spawned(
     *argv: str, directory: Path, stdin: Any = subprocess.PIPE
 ) -> Iterator[tuple[subprocess.Popen[bytes], list[dict[str, Any]]]]:
     """Run a command that starts `up`, with `directory` for temporary files. Yields it and the ready nodes."""
-    environment = {**os.environ, "TMPDIR": str(directory)}
+    environment = {**os.environ, "XDG_STATE_HOME": str(directory)}
     with subprocess.Popen(
         argv, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=directory, env=environment
     ) as process:
@@ -75,7 +75,7 @@ def test_nothing_outlives_a_killed_worker(
         worker.kill()
         # Every process has inherited standard error, so that ends only with the last of them.
         assert worker.communicate(timeout=LIMIT_S) == (b"", b"")
-    assert list(tmp_path.iterdir()) == []
+    assert list((tmp_path / "pyredis-cluster-nodes").iterdir()) == []
 
 
 @posix_only

@@ -102,7 +102,7 @@ def test_comes_back_from_its_directory_either_way(tmp_path: Path) -> None:
             link.close()
             process.signal(signal.SIGINT)
             assert process.wait() == 0
-            assert process.text().count("\n") == 1
+            assert process.text().splitlines()[1].startswith("Saving the data. Another Ctrl-C will lose")
     assert ids[0] == ids[1]
 
 

@@ -122,10 +122,13 @@ UP_ROOMS = (
     ("launch",),
     ("local", "node"),
     ("fleet",),
+    ("completeness",),
     ("member",),
-    ("logs", "obstacles", "report", "sentinels"),
+    ("obstacles",),
+    ("progress", "saved_nodes"),
+    ("logs", "report", "sentinels"),
     ("data", "free_ports", "options"),
-    ("files", "home", "login"),
+    ("files", "home", "login", "own_file", "scratch"),
     ("shape",),
 )
 """The modules of `cli/up/`, in the same way."""

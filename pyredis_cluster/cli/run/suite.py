@@ -14,7 +14,8 @@ from pyredis_cluster.cli.run.command import Command, end_as
 from pyredis_cluster.cli.up.free_ports import first_free
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import Wanted, plan
-from pyredis_cluster.cli.up.report import complain, endpoints_of
+from pyredis_cluster.cli.up.report import complain, endpoints_of, not_ready
+from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
 
 if TYPE_CHECKING:
@@ -97,6 +98,8 @@ def run_suite(
         try:
             if command.interrupted_by:
                 return -command.interrupted_by
+            if nodes.fleet.problems:
+                raise UpError(f"{not_ready(nodes.options, nodes.fleet.problems)}\nRepair it under `up`.")
             return await use(Suite(command, nodes, templates))
         finally:
             await nodes.end()

@@ -16,6 +16,7 @@ import contextlib
 import os
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.cli.up.own_file import only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
@@ -35,6 +36,8 @@ class UpServer(Server):
         if not config.is_sentinel:
             config.put("appendonly", is_aof_newest(config))
         super().__init__(config, loop, **rest)
+        self.inherited: Config | None = None
+        """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
         self._mark = config.in_directory(_MARK)
         self._is_marked = os.path.exists(self._mark)
         config.on_change("appendonly", self._aof_switched)
@@ -63,6 +66,11 @@ class UpServer(Server):
         self.config.put("appendonly", False)
         self._is_aof_paused = True
         return super().shutdown(save=True, now=now, force=False)
+
+    def write_config_file(self, content: bytes) -> None:
+        if self.inherited is not None:
+            content = only_changes(content, self.config, self.state.users.config_lines(), self.inherited)
+        super().write_config_file(content)
 
     def _resume_aof(self) -> None:
         """Turn the AOF on again if it was turned off for a shutdown that was then aborted."""

@@ -9,13 +9,16 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from pyredis_cluster.cli.exit_codes import NOT_READY
 from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Detached, Home, all_detached
 from pyredis_cluster.cli.up.launch import start_background_process
-from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.cli.up.report import complain, is_watched
 from pyredis_cluster.cli.up.shape import UpError, write_privately
 
 _ANSWER_S: Final = 30.0
 """How long a cluster may take to notice that it is asked to end. Saving its data may then take any time."""
+_PROGRESS: Final = ("Starting", "Saving")
+"""The first words of the lines that show progress."""
 
 
 @contextlib.contextmanager
@@ -44,7 +47,7 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
         if not home.is_occupied():
             home.clear()
             write_privately(str(home.options), digest)
-            cluster = _start(home, words)
+            cluster = _start(home, words, shows_progress=not as_json or is_watched())
         elif (found := home.find()) is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
         elif home.options.read_text() != digest:
@@ -55,20 +58,23 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
             cluster = found
             complain(f"{_sentence(cluster)} is already running.")
     print(cluster.json_line if as_json else cluster.table, flush=True)
-    return 0
+    return 0 if cluster.told.get("ready", True) else NOT_READY
 
 
-def _start(home: Home, words: Sequence[str]) -> Detached:
+def _start(home: Home, words: Sequence[str], *, shows_progress: bool) -> Detached:
     """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
     home.log.unlink(missing_ok=True)
     with home.log.open("ab") as log:
         process = start_background_process(
             "pyredis_cluster", words, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT
         )
+    output = _Output(home)
     try:
         while (cluster := home.find()) is None:
             if process.poll() is not None:
-                raise UpError(_output(home) or f"The cluster has ended with exit code {process.returncode}.")
+                raise UpError(output.rest() or f"The cluster has ended with exit code {process.returncode}.")
+            if shows_progress:
+                output.show_progress()
             time.sleep(POLL_S)
     except KeyboardInterrupt:
         process.terminate()
@@ -99,24 +105,24 @@ def down(name: str) -> int:
         complain("\n".join([f"No cluster {which} is running." + (" These are:" if others else ""), *others]))
         return 0
     with home.turn():
-        cluster, printed = home.find(), len(_log(home))
+        cluster, output = home.find(), _Output(home, len(_log(home)))
         home.goes_on.unlink(missing_ok=True)
         home.stop.touch()
         end_s = time.monotonic() + _ANSWER_S
         # A cluster that had lost its lock to this one takes it back, and publishes its own process id.
         while home.is_occupied() and (cluster is None or home.find() in (cluster, None)):
             if home.goes_on.exists():
-                raise UpError(
-                    f"{_output(home, printed)}\nHere `{down_command(name)}` takes the place of Ctrl-C."
-                )
+                raise UpError(f"{output.rest()}\nHere `{down_command(name)}` takes the place of Ctrl-C.")
             if time.monotonic() > end_s and home.stop.exists():
                 whose = f" (pid {cluster.pid})" if cluster is not None else ""
                 raise UpError(
                     f"The process of the cluster{whose} does not respond. It will stop as soon as it resumes."
                 )
+            output.show_progress()
             time.sleep(POLL_S)
         home.clear()
-    print(_output(home, printed) or "The cluster has ended.")
+    output.show_progress()
+    print(output.rest() or "The cluster has ended.")
     return 0
 
 
@@ -129,9 +135,28 @@ def _sentence(cluster: Detached) -> str:
     return f"The cluster {cluster.name}" if cluster.name else "The cluster of this directory"
 
 
-def _output(home: Home, start: int = 0) -> str:
-    """What the process of the cluster has printed, from the byte `start` on."""
-    return _log(home)[start:].decode(errors="replace").strip()
+class _Output:
+    """The lines that the process of the cluster prints, from the byte `start` of its log on."""
+
+    def __init__(self, home: Home, start: int = 0) -> None:
+        self._home = home
+        self._start = start
+        self._shown = 0
+
+    def show_progress(self) -> None:
+        """Print the new lines that show the progress of a start or stop."""
+        *complete, _ = self._lines()
+        for line in complete[self._shown :]:
+            if line.startswith(_PROGRESS):
+                complain(line.rstrip())
+        self._shown = len(complete)
+
+    def rest(self) -> str:
+        """All other lines."""
+        return "\n".join([line for line in self._lines() if not line.startswith(_PROGRESS)]).strip()
+
+    def _lines(self) -> list[str]:
+        return _log(self._home)[self._start :].decode(errors="replace").split("\n")
 
 
 def _log(home: Home) -> bytes:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import math
 import os
@@ -13,28 +14,30 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.member import UpNode
-from pyredis_cluster.cli.up.obstacles import Obstacle, unless_hindered
-from pyredis_cluster.cli.up.options import READY_S, NodePlan, UpOptions, node_config
-from pyredis_cluster.cli.up.report import NodeReport, cannot_save, complain
+from pyredis_cluster.cli.up.obstacles import NotReadyError, StartWatch, Status
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
+from pyredis_cluster.cli.up.progress import StartProgress, StopProgress
+from pyredis_cluster.cli.up.report import NodeReport, cannot_save, complain, saving
 from pyredis_cluster.cli.up.sentinels import found_group
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.endpoint import Endpoint
+from pyredis_cluster.deployment.node import is_replica
 from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.ports import PortReservation
-from pyredis_cluster.deployment.readiness import are_serving, states_of
 from pyredis_cluster.deployment.shapes.clustered import Clustered
 from pyredis_cluster.deployment.shapes.replicated import Replicated
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.execution.interfaces.control import Operation
 
 _LAST_CLUSTER_PORT: Final = 55535
+_CHECK_PAUSE_S: Final = 0.5
 
 
 class Fleet(Place[Any]):
@@ -47,7 +50,16 @@ class Fleet(Place[Any]):
         """The events of the nodes since they became ready."""
         self.random = random.Random()
         self.is_kept = options.directory is not None
-        self.start_limit_s = READY_S + len(plans)
+        self.start_limit_s = math.inf  # `supervise` decides when to give up.
+        self.is_restart = False
+        """Whether the nodes have the files of an earlier start. Then they keep running even if not ready."""
+        self.tell_progress: Callable[[str], None] = complain
+        """Gets the lines that show the progress of a slow start."""
+        self.problems: list[str] = []
+        """Why the nodes are not ready after a restart."""
+        self.notes: list[str] = []
+        """What else is unusual about the nodes after a restart."""
+        self._stop_progress: StopProgress | None = None
         self.is_stopped = False
         self.goes_on = False
         """Whether a node still runs after `stop` because it cannot save its data."""
@@ -78,9 +90,10 @@ class Fleet(Place[Any]):
         shape = self.options.shape
         if shape.is_cluster:
             return Clustered(self, nodes, shape.primaries)
-        if len(nodes) == 1:
+        if len(shape.ports) == 1:
             return Deployment(self, nodes)
-        return Replicated(self, nodes[: shape.server_count], nodes[shape.server_count :])
+        sentinels = [node for node in nodes if node.port in shape.sentinel_ports]
+        return Replicated(self, [node for node in nodes if node not in sentinels], sentinels)
 
     def new_node(self) -> Any:
         self._reserved.close()
@@ -114,10 +127,25 @@ class Fleet(Place[Any]):
         self.timeline.add(event.node, event.kind, **event.fields)
 
     async def start(self) -> None:
-        """Start all nodes and wait until they are ready. Raises StartError and UpError."""
+        """Start all nodes; wait until they are ready or have `problems`. Raises StartError and UpError."""
         await self.deployment.start()
         self.timeline.begin()
-        self.reports = [await node.call(UpNode.report) for node in self.deployment.nodes]
+        await self._examine()
+
+    async def wait_until_ready(self) -> None:
+        """Wait until the `problems` are gone."""
+        while self.problems:
+            await asyncio.sleep(_CHECK_PAUSE_S)
+            with contextlib.suppress(StateError):  # A node has just ended.
+                await self._examine()
+
+    async def _examine(self) -> None:
+        nodes = self.deployment.running
+        self.reports = [await node.call(UpNode.report) for node in nodes]
+        if self.is_restart:
+            from pyredis_cluster.cli.up.completeness import completeness_of
+
+            self.problems, self.notes = await completeness_of(nodes)
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
         self._reserved.close()
@@ -125,23 +153,29 @@ class Fleet(Place[Any]):
         self._is_starting = True
         for node in nodes if self.is_local else self.deployment.running:
             await node.call(UpNode.fall_silent)
-        try:
-            await unless_hindered(start(), self.options.host, self._obstacles)
+
+        async def start_and_keep() -> None:
+            await start()
             for node in nodes:
-                await until(partial(node.call, UpNode.is_kept), self.start_limit_s, "the AOF is complete")
-        except TimeoutError:
-            ready = [each.port for each in await states_of(nodes) if are_serving([each])]
-            late = [node for node in nodes if node.port not in ready] or nodes
-            names = ", ".join(f"{node.host}:{node.port}" for node in late)
-            raise StartError(f"These nodes did not become ready in time: {names}.") from None
+                await until(partial(node.call, UpNode.is_kept), math.inf, "the AOF is complete")
+
+        try:
+            await StartWatch(StartProgress(self.tell_progress)).wait(start_and_keep(), self._statuses)
+        except NotReadyError:
+            if not self.is_restart:
+                raise
+            for node in nodes:
+                await node.call(UpNode.start_if_waiting)
         self._is_starting = False
         for node in nodes:
             await node.call(UpNode.speak)
 
-    async def _obstacles(self) -> dict[int, Obstacle]:
-        found = {node.port: await node.look(UpNode.obstacle) for node in self.deployment.running}
-        # While one node loads its data, the others may be yet to start.
-        return {} if None in found.values() else found
+    async def _statuses(self) -> dict[str, Status]:
+        statuses = {}
+        for node in self.deployment.nodes:
+            if (status := await node.look(UpNode.status)) is not None:
+                statuses[f"{node.host}:{node.port}"] = status
+        return statuses
 
     def stop(self, signal_name: str = "", *, force: bool = False) -> None:
         """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
@@ -153,10 +187,44 @@ class Fleet(Place[Any]):
         self.timeline.listeners.clear()
         self._end_all(signal_name, force)
 
-    async def _shut_down(self, node: Any, signal_name: str, force: bool) -> None:
+    async def _in_order_of_ending(self) -> list[list[Any]]:
+        """The nodes in groups that end one after the other.
+
+        Sentinels come first, so that they begin no failover. Primaries save before their replicas, in case
+        the process is killed meanwhile. If nothing is kept they come last, or replicas would log their loss.
+        """
+        sentinels, primaries, replicas = [], [], []
+        for node in self.deployment.nodes:
+            if node.port in self.options.shape.sentinel_ports:
+                sentinels.append(node)
+            elif await node.look(is_replica):
+                replicas.append(node)
+            else:
+                primaries.append(node)
+        return [sentinels, primaries, replicas] if self.is_kept else [sentinels, replicas, primaries]
+
+    async def _announce_saving(self, signal_name: str) -> None:
+        """If there is data to save, warn against an interruption, and begin to show the progress."""
+        if not self.is_kept:
+            return
+        nodes = self.deployment.nodes
+        will_save = partial(UpNode.will_save, signal_name=signal_name)
+        if any([await node.look(will_save) for node in nodes]):
+            complain(saving(signal_name))
+            homes = [plan.home for plan in self._plans]
+            self._stop_progress = StopProgress(homes, lambda: sum(node.has_ended for node in nodes))
+
+    def _end_progress(self) -> None:
+        if self._stop_progress is not None:
+            self._stop_progress.end()
+
+    async def _shut_down(self, node: Any, signal_name: str, force: bool) -> bool:
+        """End a node. Returns False if it keeps running, because it cannot save its data."""
         if (warnings := await node.call(UpNode.shut_down, signal_name, force)) is not None:
             self.goes_on = True
+            self._end_progress()
             complain(cannot_save(node.host, node.port, warnings))
+        return warnings is None
 
     async def wait_until_stopped(self) -> int:
         """Wait until the last node has ended, and FAULT will start none again. Returns the exit code."""
@@ -169,6 +237,7 @@ class Fleet(Place[Any]):
             if all(node.has_ended for node in deployment.nodes):
                 break
         deployment.end()
+        self._end_progress()
         self._reserved.close()
         if isinstance(deployment, Clustered) and deployment.is_half_founded:
             for plan in self._plans:  # The next start may use other ports.

@@ -29,6 +29,8 @@ from pyredis_cluster.cli.up.options import (
     without_refused,
 )
 from pyredis_cluster.cli.up.report import complain, notes_of
+from pyredis_cluster.cli.up.saved_nodes import saved_nodes
+from pyredis_cluster.cli.up.scratch import scratch_directory
 from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
@@ -57,10 +59,11 @@ class Nodes:
     to_remember: LastStart
 
     async def start(self) -> None:
-        """Start all nodes, and wait until they are ready or were stopped.
+        """Start all nodes, and wait until they are ready, were stopped, or run with `fleet.problems`.
 
         If they cannot be started, ends them and raises UpError. Raises OSError.
         """
+        self.fleet.is_restart = remembered(self.options.directory) is not None
         failure = await _start(self.fleet)
         if failure:
             failure = _with_disk_error(failure, self.directory)  # Ending the nodes may free some space.
@@ -104,18 +107,15 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
                 options = _with_certificates(options, directory)
             config = shared_config(options)
             require_possible(options, config)
-            if last is not None:
+            if last is None:
+                plans, left_out = plan(options, directory), list[str]()
+            else:
                 require_same_data(last, options, config)
-            plans = plan(options, directory)
-            if last is not None and not last.host:
-                _mark_old_files(options, plans)
-            if last is not None and last.monitoring.master_name != options.monitoring.master_name:
-                rename_master(plans, last.monitoring.master_name, options.monitoring.master_name)
-                # The files have the new name now, even if this start fails.
-                monitoring = replace(last.monitoring, master_name=options.monitoring.master_name)
-                remember(directory, replace(last, monitoring=monitoring))
+                ports, left_out = saved_nodes(options, directory, config)
+                plans = plan(options, directory, ports)
+                _update_files(last, options, plans)
             start = this_start(chosen, options.host, config)
-            notes = notes_of(options, config, last)
+            notes = left_out + notes_of(options, config, last)
             make_fleet = launch(options, plans)
             return run_loop(lambda loop: use(Nodes(make_fleet(loop), options, directory, notes, start)))
     except UpError as error:
@@ -131,7 +131,7 @@ def _directory(wanted: str | None) -> Iterator[str]:
         os.makedirs(wanted, exist_ok=True)
         yield os.path.abspath(wanted)
         return
-    with tempfile.TemporaryDirectory(prefix="pyredis-cluster-") as directory:
+    with scratch_directory() as directory:
         yield directory
 
 
@@ -172,11 +172,22 @@ def _processes() -> Launch:
         launched = launch_all(
             [f"{options.host}:{node.port}" for node in plans], has_secrets=has_secrets(options)
         )
-        by_port = dict(zip(options.shape.ports, launched, strict=True))
+        by_port = dict(zip([node.port for node in plans], launched, strict=True))
         return lambda loop: ProcessFleet(loop, options, plans, by_port)
 
     import_all()
     return launch
+
+
+def _update_files(last: LastStart, options: UpOptions, plans: Sequence[NodePlan]) -> None:
+    """Adapt the files of the last start to this version of `up`, and to a new master name."""
+    if not last.host:
+        _mark_old_files(options, plans)
+    name = options.monitoring.master_name
+    if name != last.monitoring.master_name:
+        rename_master(plans, last.monitoring.master_name, name)
+        # The files have the new name now, even if this start fails.
+        remember(options.directory, replace(last, monitoring=replace(last.monitoring, master_name=name)))
 
 
 def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:

@@ -90,5 +90,7 @@ class LocalFleet(Fleet):
 
     def _end_all(self, signal_name: str, force: bool) -> None:
         self._requests.cancel()
-        for node in self.deployment.nodes:
-            at_once(self._shut_down(node, signal_name, force))
+        at_once(self._announce_saving(signal_name))
+        for group in at_once(self._in_order_of_ending()):
+            for node in group:
+                at_once(self._shut_down(node, signal_name, force))

@@ -61,6 +61,19 @@ def login_for(config: Config, commands: Sequence[str], needed_by: str = "") -> L
     return best
 
 
+def login_after_rewrite(
+    config: Config, inherited: Config, commands: Sequence[str], needed_by: str = ""
+) -> Login:
+    """Like `login_for`, for a node with its own file. That has only hashes of the passwords of its users.
+
+    So if no user of `config` will do, one is chosen from `inherited`, the configuration without that file.
+    """
+    try:
+        return login_for(config, commands, "clients")
+    except UpError:
+        return login_for(inherited, commands, needed_by)
+
+
 def with_acl_file(config: Config) -> Config:
     """A copy of `config` with the users of its `aclfile` as `user` lines; `config` itself if it has none.
 

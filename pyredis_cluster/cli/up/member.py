@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.up.data import UpServer
 from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
-from pyredis_cluster.cli.up.obstacles import Obstacle, obstacle_of
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config, profile_of
+from pyredis_cluster.cli.up.obstacles import Status, obstacle_of
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, inherited_config, node_config, profile_of
+from pyredis_cluster.cli.up.progress import work_of
 from pyredis_cluster.cli.up.report import NodeReport, report_of
 from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.deployment.node import LocalNode
+from pyredis_cluster.deployment.readiness import are_serving, state_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -48,6 +50,10 @@ class UpNode(LocalNode):
         log, self._warnings = start_log(config, self._plan, self._lines, self._clock)
         wants_aof = config.flag("appendonly")
         server = self._make(config, log)
+        if config.config_file and not config.is_sentinel:
+            server.inherited = inherited_config(self._options, self._plan)
+            for name in {"masterauth", "masteruser"} - config.origins.keys():
+                server.inherited.put(name, config.text(name))  # Each start chooses these anew.
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}
         return server
 
@@ -74,10 +80,26 @@ class UpNode(LocalNode):
         self._lines.release()
         self.report_to(self._told)
 
-    def obstacle(self) -> Obstacle | None:
-        """What keeps the node from being ready. None while it loads its data."""
+    def status(self) -> Status:
+        """How far the node is with its start."""
         server = self.server
-        return None if server.loading.is_active else Obstacle(obstacle_of(server), self._warnings.recent)
+        if server.loading.is_active:
+            return Status(work=work_of(server), is_loading=True)
+        is_serving = are_serving([state_of(self)])
+        return Status(is_serving, work_of(server), obstacle_of(server), self._warnings.recent)
+
+    async def start_if_waiting(self) -> None:
+        """Start the server unless that was done, as for a sentinel whose servers did not become ready."""
+        if self._latest is None:
+            await self.start()
+
+    def will_save(self, signal_name: str) -> bool:
+        """Whether the server has keys that `shut_down` will write to a snapshot."""
+        server = self.server
+        if server.loading.is_active or not server.state.keyspace.key_count():
+            return False
+        save, _ = shutdown_options(server.config, signal_name, keeps=self._options.directory is not None)
+        return bool(server.config.save_points) if save is None else save
 
     def is_kept(self) -> bool:
         """Whether a normal shutdown keeps all data."""
@@ -85,7 +107,8 @@ class UpNode(LocalNode):
 
     def report(self) -> NodeReport:
         """The present role and slots."""
-        return report_of(self.server)
+        assert isinstance(self.server, UpServer)
+        return report_of(self.server, self.server.inherited)
 
     def shut_down(self, signal_name: str = "", force: bool = False) -> list[str] | None:
         """Save the data and end the server. If it goes on because it cannot save, returns its warnings."""

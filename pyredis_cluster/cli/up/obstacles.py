@@ -1,4 +1,4 @@
-"""Finds out why a node of `up` does not become ready, long before the time for the start is over."""
+"""Watches the start of `up`, which may take any time while it advances, but ends soon if it is stuck."""
 
 from __future__ import annotations
 
@@ -7,24 +7,33 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from pyredis_cluster.cli.up.options import READY_S
 from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.progress import StartProgress, Work
     from pyredis_cluster.server.server import Server
 
 _POLL_S = 0.1
 _POLLS = 30
-"""How many looks must find the same obstacle, plus one for each node.
+"""How many polls must find the same obstacle, plus one for each node.
 
 They are counted instead of seconds, so that a busy machine gets more time.
 """
 
 
-class Obstacle(NamedTuple):
-    """What keeps a node from being ready, such as `gets no answer from …`, and its last warnings."""
+class NotReadyError(UpError):
+    """The nodes run, but do not become ready."""
 
-    text: str = ""
+
+class Status(NamedTuple):
+    """A starting node at one moment. `obstacle` is a text such as `gets no answer from …`, or empty."""
+
+    is_serving: bool = False
+    work: Work | None = None
+    obstacle: str = ""
     warnings: Sequence[str] = ()
+    is_loading: bool = False
 
 
 def obstacle_of(server: Server) -> str:
@@ -36,22 +45,61 @@ def obstacle_of(server: Server) -> str:
     return hindrance(facts_of(server))
 
 
-async def unless_hindered(
-    ready: Awaitable[None], host: str, obstacles: Callable[[], Awaitable[Mapping[int, Obstacle]]]
-) -> None:
-    """Wait for `ready`, but raise UpError if an obstacle lasts. `obstacles` gives each node's, by port."""
-    waiting = asyncio.ensure_future(ready)
-    counts: Counter[tuple[int, str]] = Counter()
-    try:
-        while not (await asyncio.wait([waiting], timeout=_POLL_S))[0]:
-            found = await obstacles()
-            seen = Counter((port, each.text) for port, each in found.items() if each.text)
-            # An obstacle that a look misses keeps most of its count: each new attempt hides it briefly.
-            counts = counts + seen - Counter(dict.fromkeys(counts.keys() - seen.keys(), 3))
-            if lasting := [port for port, text in seen if counts[port, text] > _POLLS + len(found)]:
-                port = max(lasting, key=lambda port: bool(found[port].warnings))
-                text, warnings = found[port]
-                raise UpError("\n  ".join([f"Node {host}:{port} is not ready: it {text}.", *warnings]))
-        waiting.result()
-    finally:
-        waiting.cancel()
+def hindered_text(address: str, status: Status) -> str:
+    """The message for a node that has an obstacle, with the last warnings from its log."""
+    return "\n  ".join([f"Node {address} is not ready: it {status.obstacle}.", *status.warnings])
+
+
+class StartWatch:
+    """Decides from the status of the nodes when to stop waiting for them."""
+
+    def __init__(self, progress: StartProgress) -> None:
+        self._progress = progress
+        self._obstacles: Counter[tuple[str, str]] = Counter()
+        self._furthest: Counter[tuple[str, str]] = Counter()
+        """How far each node has come with each kind of work. Repeating failed work is no advance."""
+        self._idle_polls = 0
+
+    async def wait(self, ready: Awaitable[None], poll: Callable[[], Awaitable[Mapping[str, Status]]]) -> None:
+        """Wait for `ready`. `poll` gives each node's status, by address. Raises NotReadyError."""
+        waiting = asyncio.ensure_future(ready)
+        try:
+            while not (await asyncio.wait([waiting], timeout=_POLL_S))[0]:
+                self.check(await poll())
+            waiting.result()
+        finally:
+            waiting.cancel()
+
+    def check(self, nodes: Mapping[str, Status]) -> None:
+        """Take the result of one poll. Raises NotReadyError."""
+        work = {address: status.work for address, status in nodes.items() if status.work}
+        if self._advances(work):
+            self._idle_polls = 0
+            self._obstacles.clear()
+            self._progress.show_work(work)
+            return
+        # While one node loads its data, the others may be yet to start.
+        if not any(status.is_loading for status in nodes.values()):
+            self._check_obstacles(nodes)
+        self._idle_polls += 1
+        late = [address for address, status in nodes.items() if not status.is_serving]
+        if self._idle_polls * _POLL_S > READY_S + len(nodes):
+            raise NotReadyError(f"These nodes did not become ready in time: {', '.join(late or nodes)}.")
+        if self._idle_polls > _POLLS:
+            self._progress.show_waiting(len(nodes) - len(late), len(nodes))
+
+    def _advances(self, work: Mapping[str, Work]) -> bool:
+        reached = Counter({(address, each.text): each.done for address, each in work.items()})
+        advances = not reached <= self._furthest
+        self._furthest |= reached
+        return advances
+
+    def _check_obstacles(self, nodes: Mapping[str, Status]) -> None:
+        seen = [(address, status.obstacle) for address, status in nodes.items() if status.obstacle]
+        # An obstacle that a poll misses keeps most of its count: each new attempt hides it briefly.
+        self._obstacles -= Counter(dict.fromkeys(self._obstacles.keys() - seen, 3))
+        self._obstacles.update(seen)
+        lasting = [address for address, text in seen if self._obstacles[address, text] > _POLLS + len(nodes)]
+        if lasting:
+            address = max(lasting, key=lambda address: bool(nodes[address].warnings))
+            raise NotReadyError(hindered_text(address, nodes[address]))

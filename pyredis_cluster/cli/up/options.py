@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field, replace
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.configuration import load_config
 from pyredis_cluster.cli.up.files import INPUT_FILES, locate_files, share_files
 from pyredis_cluster.cli.up.login import REPLICAS, login_for, with_acl_file
+from pyredis_cluster.cli.up.own_file import has_only_changes
 from pyredis_cluster.cli.up.shape import MASTER_NAME as MASTER_NAME
 from pyredis_cluster.cli.up.shape import LastStart, Monitoring, Shape, UpError
 from pyredis_cluster.config.bind import ALL_ADDRESSES, client_host
@@ -29,7 +31,7 @@ if TYPE_CHECKING:
 
 HIGHEST_PORT = 65535
 READY_S = 60.0
-"""The timeout in seconds for all nodes to become ready. Callers add one second per node."""
+"""How many seconds a start may go on without advancing. Callers add one second per node."""
 
 _LOG_FILE = "server.log"
 _NO_PRIMARY = b"replicaof no one"
@@ -158,7 +160,7 @@ class NodePlan:
 
     @property
     def conf_file(self) -> str:
-        """The path of the file in which a sentinel, or a server outside a cluster, keeps its role."""
+        """The path of the file in which the node keeps its own settings, and outside a cluster its role."""
         return os.path.join(self.home, "sentinel.conf" if self.is_sentinel else "redis.conf")
 
 
@@ -418,15 +420,18 @@ def require_same_data(last: LastStart, options: UpOptions, config: Config) -> No
         )
 
 
-def plan(options: UpOptions, directory: str) -> list[NodePlan]:
-    """Plan all nodes, primaries first, and make their directories. Raises OSError if one is not writable."""
+def plan(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[NodePlan]:
+    """Plan the nodes on `ports`, by default all, and make their directories.
+
+    Raises OSError if one is not writable.
+    """
     plans = []
-    for at, port in enumerate(options.shape.ports):
+    for port in ports or options.shape.ports:
         home = os.path.join(directory, str(port))
         os.makedirs(home, exist_ok=True)
         _require_writable(home)
         log_file = os.path.join(home, _LOG_FILE) if options.directory is not None else ""
-        plans.append(NodePlan(port, home, log_file, at >= options.shape.server_count, options.tls))
+        plans.append(NodePlan(port, home, log_file, port in options.shape.sentinel_ports, options.tls))
     return plans
 
 
@@ -442,6 +447,43 @@ def _require_writable(home: str) -> None:
 
 def node_config(options: UpOptions, node: NodePlan) -> Config:
     """The configuration of a node that has data, which means any but a sentinel. Raises UpError."""
+    inherited = inherited_config(options, node)
+    if not os.path.exists(node.conf_file):
+        return inherited
+    config = _load_for_node(options, node, node.conf_file)
+    # Earlier versions saved all users and `masterauth`, with passwords that may have been replaced since.
+    is_outdated = not has_only_changes(node.conf_file)
+    has_new_password = is_outdated or "requirepass" in map(_directive_name, options.directives.split(b"\n"))
+    users = {user[0]: user for user in config.users}
+    if has_new_password:
+        users.pop(b"default", None)
+    for user in inherited.users:
+        if is_outdated or user[0] not in users:
+            users[user[0]] = user
+    config.users = list(users.values())
+    given = shared_config(options)
+    if not given.data("masterauth") and (has_new_password or not config.data("masterauth")):
+        config.put("masterauth", inherited.text("masterauth"))
+        config.put("masteruser", inherited.text("masteruser"))
+        with contextlib.suppress(
+            UpError
+        ):  # The file has only the hash of a password that ACL SETUSER has set.
+            _choose_replica_login(options, config, given.text("masteruser"))
+    return config
+
+
+def inherited_config(options: UpOptions, node: NodePlan) -> Config:
+    """The configuration of a server without its own redis.conf. Raises UpError."""
+    config = _load_for_node(options, node, None)
+    # No node may rewrite the user's file, which all of them share.
+    has_own_file = options.directory is not None or not options.shape.is_cluster
+    config.config_file = node.conf_file if has_own_file else ""
+    if not config.data("masterauth"):
+        _choose_replica_login(options, config, config.text("masteruser"))
+    return config
+
+
+def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> Config:
     overrides = [options.directives] if options.directives else []
     if options.bind:
         overrides.append(b"bind " + " ".join(options.bind).encode())
@@ -449,33 +491,27 @@ def node_config(options: UpOptions, node: NodePlan) -> Config:
         *fixed_lines(node),
         b"cluster-enabled " + (b"yes" if options.shape.is_cluster else b"no"),
     ]
-    own_file = None if options.shape.is_cluster else node.conf_file
     if own_file is None:
         overrides.append(_NO_PRIMARY)
     config = _load(options, own_file, b"\n".join(overrides))
     for port in _PORTS:
         config.put(port, 0)
-    if options.shape.is_cluster:
-        # All nodes share the configuration file, so none may rewrite it.
-        config.config_file = ""
-    given = shared_config(options) if options.config_file or options.directives or own_file else config
-    share_files(given, config)
-    if own_file is not None:
-        # Ignore the entries in the node's own redis.conf for the default user and for users that the current
-        # options define: CONFIG REWRITE may have saved them with the passwords of an earlier start.
-        known = {b"default", *[name for name, *_ in given.users]}
-        config.users = given.users + [user for user in config.users if user[0] not in known]
-    if not given.data("masterauth"):
-        # All nodes have the same users, so a replica finds user and password in its own configuration. Do not
-        # use the `masterauth` of a redis.conf that CONFIG REWRITE has saved: it may be from an earlier start.
-        name = given.data("masteruser")
-        candidates = with_acl_file(config)
-        if name and candidates.users:
-            candidates = _with_only_user(candidates, name)
-        login = login_for(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
-        config.put("masterauth", login.password)
-        config.put("masteruser", given.text("masteruser") or login.user)
+    if options.config_file or options.directives or own_file:
+        share_files(shared_config(options), config)
     return config
+
+
+def _choose_replica_login(options: UpOptions, config: Config, user: str) -> None:
+    """Set `masterauth` and `masteruser`; `user` is the user's choice, or empty. Raises UpError.
+
+    All nodes have the same users, so a replica finds user and password in its own configuration.
+    """
+    candidates = with_acl_file(config)
+    if user and candidates.users:
+        candidates = _with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
+    login = login_for(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
+    config.put("masterauth", login.password)
+    config.put("masteruser", user or login.user)
 
 
 def _with_only_user(config: Config, name: bytes) -> Config:

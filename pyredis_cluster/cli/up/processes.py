@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.up.fleet import Fleet
 from pyredis_cluster.cli.up.launch import spawn
-from pyredis_cluster.cli.up.report import PRIMARY, complain
+from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.node import Launched, ProcessNode
 from pyredis_cluster.server.errors import StateError
@@ -74,16 +74,16 @@ class ProcessFleet(Fleet):
         self._ending = asyncio.ensure_future(self._end_in_order(signal_name, force))
 
     async def _end_in_order(self, signal_name: str, force: bool) -> None:
-        # End replicas and sentinels first, because they would log that their primaries have gone.
-        primaries = {report.port for report in self.reports if report.role == PRIMARY}
-        for is_primary in (False, True):
-            group = [node for node in self.deployment.running if (node.port in primaries) == is_primary]
-            await asyncio.gather(*[self._end(node, signal_name, force) for node in group])
+        groups = await self._in_order_of_ending()
+        await self._announce_saving(signal_name)
+        for group in groups:
+            await asyncio.gather(*[self._end(node, signal_name, force) for node in group if node.is_up])
 
     async def _end(self, node: ProcessNode, signal_name: str, force: bool) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(None if self.is_kept else _PATIENCE_S):
                 with contextlib.suppress(RuntimeError):  # The process has ended meanwhile.
-                    await self._shut_down(node, signal_name, force)
+                    if not await self._shut_down(node, signal_name, force):
+                        return
                 await node.wait_until_ended()
         node.kill()

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.cli.up.login import CLIENTS, Login, is_open, login_for
+from pyredis_cluster.cli.up.login import CLIENTS, Login, is_open, login_after_rewrite
 from pyredis_cluster.cli.up.options import (
     UpOptions,
     ignored_names,
@@ -38,7 +38,7 @@ class NodeReport:
     """What `up` prints about one node. `role` is primary, replica or sentinel.
 
     `primary_port` is the port of a replica's primary, or 0. `user` and `password` are for clients; `user` is
-    empty for the default user.
+    empty for the default user. A cluster node that `has_left` knows no other node, and has no slots.
     """
 
     port: int
@@ -49,19 +49,21 @@ class NodeReport:
     primary_port: int = 0
     user: str = ""
     password: str = ""
+    has_left: bool = False
 
 
-def report_of(server: Server) -> NodeReport:
-    """The role and the slots that a running server has now."""
+def report_of(server: Server, inherited: Config | None = None) -> NodeReport:
+    """The role and the slots that a running server has now. For `inherited`, see `UpServer`."""
     report = NodeReport(server.config.client_port, PRIMARY, os.getpid())
     if server.sentinel is not None:
         password = server.config.text("requirepass")
         return replace(report, role=SENTINEL, node_id=server.sentinel.my_id.decode(), password=password)
-    login = login_for(server.config, CLIENTS)
+    login = login_after_rewrite(server.config, inherited or server.config, CLIENTS)
     report = replace(report, user=login.user, password=login.password)
     if server.cluster is not None:
         myself = server.cluster.core.state.myself
-        report = replace(report, node_id=myself.node_id, slots=tuple(ranges(myself.slots)))
+        has_left = len(server.cluster.core.state.nodes) == 1 and not myself.slot_count
+        report = replace(report, node_id=myself.node_id, slots=tuple(ranges(myself.slots)), has_left=has_left)
         tls = server.config.flag("tls-cluster")
         followed = myself.primary.client_port(tls) if myself.primary is not None else 0
     else:
@@ -76,6 +78,17 @@ def complain(text: str) -> None:
         print(printable(text), file=sys.stderr, flush=True)
 
 
+def is_watched() -> bool:
+    """Whether standard error is a terminal. If not, a program may read it together with the line of JSON."""
+    return os.isatty(2)
+
+
+def saving(signal_name: str) -> str:
+    """The message for nodes that begin to save their data after this signal."""
+    interruption = "Another Ctrl-C" if signal_name == "SIGINT" else "Killing the process"
+    return f"Saving the data. {interruption} will lose what is not saved yet."
+
+
 def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     """The message for a node that keeps running after Ctrl-C because its data cannot be saved."""
     return "\n  ".join(
@@ -87,16 +100,19 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     )
 
 
-def json_line(options: UpOptions, reports: Sequence[NodeReport], web: str = "") -> str:
-    """The line that `up --json` prints when all nodes are ready.
+def json_line(
+    options: UpOptions, reports: Sequence[NodeReport], web: str = "", problems: Sequence[str] = ()
+) -> str:
+    """The line that `up --json` prints when all nodes are ready, or run with these `problems`.
 
     `url` and `startup_nodes` are for cluster clients, `sentinels` is for clients that use sentinels. `web`
     is the address of the live page, if there is one.
     """
     host = options.host
     nodes = []
-    for report in reports:
+    for report in _members(reports):
         fields = asdict(report)
+        del fields["has_left"]
         primary_port = fields.pop("primary_port")
         login = Login(fields.pop("user"), fields.pop("password"))
         fields["id"] = fields.pop("node_id")
@@ -131,13 +147,18 @@ def json_line(options: UpOptions, reports: Sequence[NodeReport], web: str = "") 
         }
     if web:
         result["web"] = web
-    return json.dumps(result | {"directory": options.directory})
+    return json.dumps(result | {"directory": options.directory, "ready": not problems, "problems": problems})
+
+
+def _members(reports: Sequence[NodeReport]) -> Sequence[NodeReport]:
+    """The nodes that have not left their cluster, or all if none remains."""
+    return [report for report in reports if not report.has_left] or reports
 
 
 def endpoints_of(options: UpOptions, reports: Sequence[NodeReport]) -> Endpoints:
     """How clients reach the nodes."""
     servers = sorted(
-        [each for each in reports if each.role != SENTINEL], key=lambda each: each.role != PRIMARY
+        [each for each in _members(reports) if each.role != SENTINEL], key=lambda each: each.role != PRIMARY
     )
     sentinels = [(options.host, each.port) for each in reports if each.role == SENTINEL]
     return Endpoints(
@@ -167,25 +188,40 @@ def table(
     *,
     end: str = "Ctrl-C",
     web: str = "",
+    problems: Sequence[str] = (),
 ) -> str:
     """The text that `up` prints when all nodes are ready: the nodes, commands to connect, and `notes`.
 
-    `end` says what ends the nodes. `web` is the address of the live page, if there is one.
+    `end` says what ends the nodes. `web` is the address of the live page, if there is one. With `problems`,
+    the text says that the nodes are not ready, and why.
     """
+    members = _members(reports)
     shows_pids = len({report.pid for report in reports}) > 1
-    parts = [_headline(options), "", *_table(options, reports, shows_pids=shows_pids), ""]
-    parts += _connecting(options, reports, _login(reports))
+    parts = [not_ready(options, problems) if problems else _headline(options, members), ""]
+    parts += [*_table(options, members, shows_pids=shows_pids), ""]
+    for report in reports:
+        if report not in members:
+            parts += [f"  {options.host}:{report.port} runs alone: it is no longer part of the cluster.", ""]
+    parts += _connecting(options, members, _login(members))
     parts += ["", f"  {'page':<14}{web}"] if web else []
     parts += ["", *notes, f"{end} ends it."]
     return "\n".join(parts)
 
 
-def _headline(options: UpOptions) -> str:
+def not_ready(options: UpOptions, problems: Sequence[str]) -> str:
+    """The message for nodes that have started, but have these problems."""
+    subject = "cluster" if options.shape.is_cluster else "group"
+    return "\n! ".join(
+        [f"The nodes have started, but the {subject} is not complete:", *map(printable, problems)]
+    )
+
+
+def _headline(options: UpOptions, reports: Sequence[NodeReport]) -> str:
     shape = options.shape
     if len(shape.ports) == 1 and shape.standalone:
         return "The server is ready."
-    replicas = shape.primaries * shape.replicas
-    counts = [_count(shape.primaries, "primary", "primaries")]
+    replicas = sum(report.role == REPLICA for report in reports)
+    counts = [_count(sum(report.role == PRIMARY for report in reports), "primary", "primaries")]
     counts += [_count(replicas, "replica", "replicas")] if replicas else []
     counts += [_count(shape.sentinels, "sentinel", "sentinels")] if shape.sentinels else []
     counts += ["all slots"] if shape.is_cluster else []
@@ -208,6 +244,10 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
             continue
         replicas = [name(each) for each in reports if each.primary_port == primary.port]
         rows.append([name(primary), _slots(primary), ", ".join(replicas) or "–"])
+    primary_ports = {report.port for report in reports if report.role == PRIMARY}
+    for report in reports:
+        if report.role == REPLICA and report.primary_port not in primary_ports:
+            rows.append([f"(port {report.primary_port})", "", name(report)])
     hidden = len(rows) - 1 - _MOST_ROWS
     if hidden > 0:
         rows = rows[: _MOST_ROWS + 1]

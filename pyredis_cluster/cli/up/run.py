@@ -16,8 +16,9 @@ from pyredis_cluster.cli.up.detaching import down_command
 from pyredis_cluster.cli.up.home import POLL_S, Detached, Home
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import UpOptions, Wanted
-from pyredis_cluster.cli.up.report import complain, json_line, table
+from pyredis_cluster.cli.up.report import complain, is_watched, json_line, table
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.fleet import Fleet
@@ -53,19 +54,48 @@ def bring_up_here(wanted: Wanted, *, as_json: bool, parent_pid: int | None = Non
 
 async def _run(nodes: Nodes, wanted: Wanted, *, as_json: bool) -> int:
     """Start the nodes, print how to reach them, and wait for their end. Returns the exit code."""
-    fleet, options = nodes.fleet, nodes.options
-    await nodes.start()
-    async with _page(nodes, wanted) as web:
+
+    def announce(web: str) -> None:
+        # The program that reads the output may have ended. The nodes keep running.
+        with contextlib.suppress(BrokenPipeError):
+            print(_json_line(nodes, web) if as_json else _table(nodes, web), flush=True)
+
+    if as_json and not is_watched():
+        nodes.fleet.tell_progress = lambda _: None
+    return await _serve(nodes, wanted, announce)
+
+
+async def _serve(nodes: Nodes, wanted: Wanted, announce: Callable[[str], None]) -> int:
+    """Start the nodes, and wait for their end. Returns the exit code.
+
+    `announce` is called with the address of the live page after the start. If the nodes have problems then,
+    it is called again when they are ready.
+    """
+    fleet = nodes.fleet
+
+    async def announce_when_ready(web: str) -> None:
+        await fleet.wait_until_ready()
         if not fleet.is_stopped:
-            reports = fleet.reports
-            text = (
-                json_line(options, reports, web) if as_json else table(options, reports, nodes.notes, web=web)
-            )
-            # The program that reads the output may have ended. The nodes keep running.
-            with contextlib.suppress(BrokenPipeError):
-                print(text, flush=True)
+            announce(web)
+
+    await nodes.start()
+    async with _page(nodes, wanted) as web, contextlib.AsyncExitStack() as tasks:
+        if not fleet.is_stopped:
+            announce(web)
             fleet.timeline.listeners.append(_tell)
+        if fleet.problems:
+            tasks.callback(asyncio.ensure_future(announce_when_ready(web)).cancel)
         return await fleet.wait_until_stopped()
+
+
+def _table(nodes: Nodes, web: str, *more_notes: str, end: str = "Ctrl-C") -> str:
+    fleet = nodes.fleet
+    notes = [*map(printable, fleet.notes), *nodes.notes, *more_notes]
+    return table(nodes.options, fleet.reports, notes, end=end, web=web, problems=fleet.problems)
+
+
+def _json_line(nodes: Nodes, web: str) -> str:
+    return json_line(nodes.options, nodes.fleet.reports, web, nodes.fleet.problems)
 
 
 def _page(nodes: Nodes, wanted: Wanted) -> contextlib.AbstractAsyncContextManager[str]:
@@ -83,22 +113,17 @@ def bring_up_detached(wanted: Wanted, name: str) -> int:
     Returns the exit code. Raises UpError and OSError.
     """
     home = Home.of(name)
+    started_in = os.getcwd()
 
     async def run(nodes: Nodes) -> int:
-        fleet, options = nodes.fleet, nodes.options
-        watch = asyncio.ensure_future(_obey_down(home, fleet, _handle_signals(nodes)))
-        await nodes.start()
+        def announce(web: str) -> None:
+            note = f"The events of the nodes are in {home.log}."
+            text = _table(nodes, web, note, end=f"`{down_command(name)}`")
+            home.publish(Detached(name, started_in, os.getpid(), text, _json_line(nodes, web)))
+
+        watch = asyncio.ensure_future(_obey_down(home, nodes.fleet, _handle_signals(nodes)))
         try:
-            async with _page(nodes, wanted) as web:
-                if not fleet.is_stopped:
-                    reports = fleet.reports
-                    notes = [*nodes.notes, f"The events of the nodes are in {home.log}."]
-                    text = table(options, reports, notes, end=f"`{down_command(name)}`", web=web)
-                    home.publish(
-                        Detached(name, os.getcwd(), os.getpid(), text, json_line(options, reports, web))
-                    )
-                    fleet.timeline.listeners.append(_tell)
-                return await fleet.wait_until_stopped()
+            return await _serve(nodes, wanted, announce)
         finally:
             watch.cancel()
 

@@ -13,12 +13,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.login import SENTINELS, Login, login_for
+from pyredis_cluster.cli.up.login import SENTINELS, Login, login_after_rewrite
 from pyredis_cluster.cli.up.options import (
     NodePlan,
     RefusedLineError,
     UpOptions,
     fixed_lines,
+    inherited_config,
     node_config,
     sentinel_lines,
 )
@@ -45,15 +46,18 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     """
     servers = [node for node in plans if not node.is_sentinel]
     sentinels = [node for node in plans if node.is_sentinel]
-    agreed_port = _agreed_primary(sentinels, options.monitoring.master_name)
-    primary_port = agreed_port or servers[0].port
-    # The first server comes last, so that its file shows that all were written.
-    for node in reversed(servers) if agreed_port or not os.path.exists(servers[0].conf_file) else ():
+    is_agreed = bool(_agreed_primary(sentinels, options.monitoring.master_name))
+    primary_port = saved_primary(options, plans)
+    for node in servers:
         # Correct the role in each file: if a failover happened just before the nodes ended, the file of the
         # old primary may still lack its `replicaof` line.
-        is_primary = node.port == primary_port
-        _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
-    login = login_for(node_config(options, servers[0]), SENTINELS, "sentinels" if sentinels else "")
+        if is_agreed or not os.path.exists(node.conf_file):
+            is_primary = node.port == primary_port
+            _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
+    if not sentinels:
+        return
+    config, inherited = node_config(options, servers[0]), inherited_config(options, servers[0])
+    login = login_after_rewrite(config, inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     for node in sentinels:
         if not os.path.exists(node.conf_file):
@@ -102,6 +106,18 @@ def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
         if node.is_sentinel and os.path.exists(node.conf_file):
             text = "".join(_read(node.conf_file))
             write_privately(node.conf_file, with_old_name.sub(lambda found: found[1] + new, text))
+
+
+def saved_primary(options: UpOptions, plans: Sequence[NodePlan]) -> int:
+    """The port of the primary according to the files of the nodes; without any, that of the first server."""
+    sentinels = [node for node in plans if node.is_sentinel]
+    if port := _agreed_primary(sentinels, options.monitoring.master_name):
+        return port
+    saved = [node for node in plans if not node.is_sentinel and os.path.exists(node.conf_file)]
+    followed = {node.port: _values(node.conf_file, ("replicaof",)) for node in saved}
+    ports = [port for port, address in followed.items() if not address]
+    ports += [int(address[-1]) for address in followed.values() if address and address[-1].isdecimal()]
+    return ports[0] if ports else options.shape.server_ports[0]
 
 
 def _agreed_primary(sentinels: Sequence[NodePlan], name: str) -> int:

@@ -19,13 +19,12 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, driver_of, is_replica
 from pyredis_cluster.deployment.place import MemberT, Place
-from pyredis_cluster.deployment.readiness import State, View, are_serving, are_shown, state_of, states_of
+from pyredis_cluster.deployment.readiness import State, View, are_serving, are_shown, state_of
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.slots import SLOT_COUNT
-from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
+from pyredis_cluster.server.errors import MissingError, StateError, UnsupportedError
 
 _ANNOUNCE_S: Final = 1.0
 """The pause between two announcements at the start. More messages would slow a large cluster down."""
@@ -66,8 +65,6 @@ class Clustered(Deployment[MemberT]):
         await self._each(self.nodes, founding.start_patiently, is_new)
         await self._each(self.nodes, founding.lose_patience)
         self.is_half_founded = False
-        if self.place.is_local and sum(each.slot_count for each in await states_of(self.nodes)) < SLOT_COUNT:
-            raise StartError("The nodes in the directory do not own all slots together.")
         await self._until_started(are_serving, self.nodes)
         await until(self._show_replicas, self.place.start_limit_s, "CLUSTER SLOTS shows all replicas")
 

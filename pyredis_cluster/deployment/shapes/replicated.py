@@ -9,7 +9,7 @@ from pyredis_cluster.deployment.node import LocalNode, is_replica
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import State, are_serving, is_ready, state_of, states_of
 from pyredis_cluster.deployment.shapes.provider import Provider, follow
-from pyredis_cluster.deployment.shapes.single import Deployment
+from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import MissingError, UnsupportedError
 
@@ -120,7 +120,7 @@ class Replicated(Deployment[MemberT]):
             return (await primary.call(state_of)).replica_count < len(self.servers)
 
         # Sentinels never forget a node by themselves, and would learn of a replica again from the primary.
-        await until(has_noticed, self.place.start_limit_s, "the primary has lost the replica")
+        await until(has_noticed, STEP_LIMIT_S, "the primary has lost the replica")
         awake = await self._awake_sentinels()
         await self._each(awake, LocalNode.run, "SENTINEL", "RESET", "*")
 

@@ -15,6 +15,7 @@ from pyredis_cluster.deployment.readiness import (
     State,
     are_caught_up,
     is_ready,
+    members_among,
     progress_of,
     state_of,
     states_of,
@@ -25,7 +26,8 @@ from pyredis_cluster.server.errors import StartError, StateError, UnsupportedErr
 if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
-_CAUGHT_UP_S: Final = 60.0
+STEP_LIMIT_S: Final = 60.0
+"""How long running nodes may take for one step of an operation."""
 
 
 class Deployment(Generic[MemberT]):
@@ -112,7 +114,7 @@ class Deployment(Generic[MemberT]):
             if ended := [node for node in nodes if not node.is_up]:
                 raise StartError(f"Node {ended[0].host}:{ended[0].port} has ended.")
             states = await states_of(nodes)
-            return len(states) == len(nodes) and holds(states)
+            return len(states) == len(nodes) and holds(members_among(states))
 
         await until(look, limit_s or self.place.start_limit_s, "the nodes have started")
 
@@ -139,7 +141,7 @@ class Deployment(Generic[MemberT]):
             return are_caught_up([each for node in self.nodes if (each := await node.look(progress_of))])
 
         if len(self.nodes) > 1:
-            await until(holds, _CAUGHT_UP_S, "the replicas have caught up")
+            await until(holds, STEP_LIMIT_S, "the replicas have caught up")
 
     async def heal(self) -> int:
         """End all faults, partitions and pauses. Returns the number of faults."""
@@ -167,7 +169,7 @@ class Deployment(Generic[MemberT]):
 
     async def _cancel_operations(self) -> None:
         self._operations |= {task: task.cancel() for task in self._operations}
-        await until(lambda: not any(self._operations.values()), self.place.start_limit_s, "FAULT has ended")
+        await until(lambda: not any(self._operations.values()), STEP_LIMIT_S, "FAULT has ended")
 
     async def reset(self) -> None:
         """Return to the state after the start. Raises StartError.

@@ -67,7 +67,8 @@ def test_a_file_for_all_nodes_and_directives_above_it(tmp_path: Path) -> None:
     config = node_config(wanted, first(wanted, tmp_path))
     assert config.integer("cluster-node-timeout") == 700
     assert config.integer("maxmemory") == 6 << 20
-    assert (config.integer("port"), config.text("logfile"), config.config_file) == (7000, "", "")
+    assert (config.integer("port"), config.text("logfile")) == (7000, "")
+    assert config.config_file == str(tmp_path / "7000" / "redis.conf")
     assert config.words("bind") == ("127.0.0.2",)
     assert config.shown("save") == b"10 1"
 

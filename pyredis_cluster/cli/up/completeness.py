@@ -1,0 +1,47 @@
+"""Whether the nodes that `up` has started from a directory are all that their cluster or group needs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from pyredis_cluster.cli.up.member import UpNode
+from pyredis_cluster.cli.up.obstacles import hindered_text
+from pyredis_cluster.deployment.readiness import are_serving, members_among, states_of
+from pyredis_cluster.deployment.surveying import facts_of_member, troubles
+from pyredis_cluster.diagnosis.gaps import gaps, remarks
+from pyredis_cluster.diagnosis.survey import Survey
+
+
+class Completeness(NamedTuple):
+    """`problems` keep the nodes from being ready, and `notes` do not. Both are texts for the user."""
+
+    problems: list[str]
+    notes: list[str]
+
+
+async def completeness_of(nodes: Sequence[Any]) -> Completeness:
+    """Examine the running nodes. O(nodes²)."""
+    states = members_among(await states_of(nodes))
+    if not states:
+        return Completeness(["No node answers."], [])
+    ports = {state.port for state in states}
+    members = [node for node in nodes if node.port in ports]
+    problems: list[str] = []
+    notes: list[str] = []
+    if states[0].view:
+        survey = Survey([facts for node in members if (facts := await node.look(facts_of_member))])
+        problems += gaps(survey)
+        notes += remarks(survey)
+    if not problems and not are_serving(states):
+        problems = await _why_not_serving(members)
+    return Completeness(problems, notes)
+
+
+async def _why_not_serving(nodes: Sequence[Any]) -> list[str]:
+    hindered = []
+    for node in nodes:
+        status = await node.look(UpNode.status)
+        if status is not None and status.obstacle and not status.is_serving:
+            hindered.append(hindered_text(f"{node.host}:{node.port}", status))
+    return hindered or await troubles(nodes) or ["The nodes do not agree on their roles yet."]

@@ -1,0 +1,35 @@
+"""The redis.conf in the directory of a node of `up`, which CONFIG REWRITE writes.
+
+It has only the settings that differ from those that the node inherits from the options of `up`. A complete
+copy would hide all later changes to the user's `--config` file, and to options such as `--announce`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.config.rewrite import rewritten
+from pyredis_cluster.protocol.words import split_words
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+
+_HEADING: Final = b"# The settings of this node that differ from the options of `pyredis-cluster up`."
+
+
+def only_changes(content: bytes, config: Config, users: Sequence[bytes], inherited: Config) -> bytes:
+    """Reduce a rewritten file to the directives and `users` that differ from `inherited`."""
+    # Imported here, because it needs all commands, which a server otherwise imports on first use.
+    from pyredis_cluster.commands.acl.user_lines import configured_users
+
+    unchanged = {user.describe() for user in configured_users(inherited, skip_invalid=True).values()}
+    changed_users = [line for line in users if b" ".join(split_words(line)) not in unchanged]
+    content = rewritten(content, config, changed_users, inherited=inherited)
+    return content if _HEADING in content else _HEADING + b"\n" + content
+
+
+def has_only_changes(path: str) -> bool:
+    """Whether `only_changes` has written this file. Earlier versions saved all settings. Raises OSError."""
+    with open(path, "rb") as file:
+        return _HEADING in file.read()

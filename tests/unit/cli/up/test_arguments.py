@@ -1,0 +1,22 @@
+"""Options of sentinels that `up` refuses."""
+
+import pytest
+
+from pyredis_cluster.cli.commands import run_subcommand
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--master-name orders", "--master-name needs --sentinels"),
+        ("--standalone --sentinel-port 26379", "--sentinel-port needs --sentinels"),
+        ("--down-after-ms 5", "--down-after-ms needs --sentinels, or"),
+        ("--sentinels 3 --quorum 4", "--quorum cannot be more than the number of sentinels, 3"),
+        ("--sentinels 3 --master-name a,b", "'a,b' is not a name"),
+        ("--sentinels 3 --sentinel-port 7002", "the servers need port 7002"),
+        ("--sentinels 3 --sentinel-port 65534", "too high for 3 sentinels"),
+    ],
+)
+def test_the_cause_is_named(options, message, capsys):
+    assert run_subcommand(["up", *options.split()]) == 2
+    assert message in capsys.readouterr().err
