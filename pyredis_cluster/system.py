@@ -79,6 +79,15 @@ class File(Protocol):
         """
 
 
+Locate = Callable[[str], str]
+"""Takes the path that a file had before its directory was moved, and returns its present path."""
+
+
+def unmoved(path: str) -> str:
+    """The `Locate` function for files whose directory is not followed."""
+    return path
+
+
 class LockedFile(Protocol):
     """An open file with a lock, which other processes cannot get until `close`."""
 

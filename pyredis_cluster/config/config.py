@@ -16,6 +16,7 @@ from pyredis_cluster.config.specials import OutputLimit, SavePoint
 from pyredis_cluster.module_finder import chosen_modules, shipped_with
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
+from pyredis_cluster.system import Locate, unmoved
 from pyredis_cluster.version import DEFAULT, RELEASES, Version, has, is_valkey, product_of, version
 
 ChangeDirectory = Callable[[str, str], str]
@@ -102,6 +103,8 @@ class Config:
 
         self.config_file = ""
         """The absolute path of the file for CONFIG REWRITE; empty if the server was started without one."""
+        self.locate: Locate = unmoved
+        """Finds files after `dir` has moved. A running server sets it, and its `Disk` does so by itself."""
         self.is_sentinel = False
         self.users: list[tuple[bytes, ...]] = []
         """The arguments of each `user` line of the configuration, in order."""
@@ -201,6 +204,10 @@ class Config:
         value = self.text(name)
         return self.in_directory(value) if value else ""
 
+    def present_path(self, name: str) -> str:
+        """Like `path`, but correct even if `dir` has moved. For files that are not opened through `Disk`."""
+        return self.locate(self.path(name))
+
     def in_directory(self, path: str) -> str:
         """Join `path` to the directory in the directive `dir`, unless `path` is absolute."""
         return self._join_path(self.text("dir"), path)
@@ -268,7 +275,13 @@ class Config:
 
     def shown(self, name: str) -> bytes:
         """The value of any directive, as CONFIG GET shows it."""
-        return self.directives[name].kind.show(self._values[name])
+        return self.directives[name].kind.show(self.present_value(name))
+
+    def present_value(self, name: str) -> object:
+        """Like `value`, but for `dir` the path to which the directory has moved."""
+        if name == "dir":
+            return self.locate(self._values[name])
+        return self._values[name]
 
     def is_set(self, name: str) -> bool:
         """Whether a file, the command line or CONFIG SET has given the directive a value."""
@@ -402,7 +415,7 @@ class Config:
         if not wanted:
             raise BadValue("No such file or directory")
         try:
-            return self._change_directory(self._values["dir"], wanted)
+            return self._change_directory(self.locate(self._values["dir"]), wanted)
         except OSError as error:
             raise BadValue(error.strerror or str(error)) from None
 

@@ -13,6 +13,19 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 
+def _executable() -> str:
+    if not sys.argv or not sys.argv[0]:
+        return sys.executable
+    try:
+        return os.path.abspath(sys.argv[0])
+    except OSError:  # the working directory was deleted
+        return sys.argv[0]
+
+
+_EXECUTABLE = _executable()
+"""Determined at the start, since the working directory may later be moved or deleted."""
+
+
 def information(server: Server) -> dict[str, str]:
     """The INFO fields about process and platform, by name."""
     import platform  # imported late, because it is slow and not needed to start
@@ -23,7 +36,7 @@ def information(server: Server) -> dict[str, str]:
         "process_supervised": server.supervised_by,
         "os": f"{platform.system()} {platform.release()} {platform.machine()}",
         "arch_bits": str(64 if sys.maxsize > 1 << 32 else 32),
-        "executable": os.path.abspath(sys.argv[0]) if sys.argv and sys.argv[0] else sys.executable,
+        "executable": _EXECUTABLE,
         "config_file": config.config_file,
         "tcp_port": str(config.client_port),
         "multiplexing_api": server.network.api,

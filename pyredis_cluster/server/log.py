@@ -16,6 +16,8 @@ import traceback
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
+from pyredis_cluster.system import Locate, unmoved
+
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.server.log_formats import LogFormat
@@ -55,6 +57,8 @@ class Log:
         self._second_text = ""
         self._format: LogFormat | None = None
         self.role = role
+        self.locate: Locate = unmoved
+        """Finds the log file and the pid file after their directory has moved."""
         self.system_logger: SystemLogger | None = None
         self.is_verbose = False
         """Whether messages of level verbose are logged. Callers check it before they build such messages."""
@@ -73,7 +77,7 @@ class Log:
 
     def to_file(self, path: str) -> None:
         """Append log lines to this file from now on; if `path` is empty, use the constructor's `write`."""
-        self._write = FileWriter(path) if path else self._default_write
+        self._write = FileWriter(path, lambda first: self.locate(first)) if path else self._default_write
 
     def debug(self, message: str) -> None:
         """Log a message of level debug."""
@@ -142,11 +146,12 @@ class Log:
 class FileWriter:
     """Appends to a file. It is opened for each line, so that log rotation can move it at any time."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, locate: Locate = unmoved) -> None:
         self._path = path
+        self._locate = locate
 
     def __call__(self, data: bytes) -> None:
-        with open(self._path, "ab", buffering=0) as file:
+        with open(self._locate(self._path), "ab", buffering=0) as file:
             file.write(data)
 
 

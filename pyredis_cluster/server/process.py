@@ -48,7 +48,7 @@ class PidFile:
         """Remove the pid file."""
         self._log.notice("Removing the pid file.")
         with contextlib.suppress(OSError):
-            os.unlink(self.path)
+            os.unlink(self._log.locate(self.path))
 
 
 def daemonize() -> None:

@@ -37,8 +37,10 @@ from pyredis_cluster.server.stalls import Stalls
 from pyredis_cluster.server.stopping import Stopping
 from pyredis_cluster.server.storage.background import BackgroundJobs
 from pyredis_cluster.server.storage.disk import SystemDisk
+from pyredis_cluster.server.storage.installation import follow_installation
 from pyredis_cluster.server.storage.load_at_start import check_databases, load_snapshot
 from pyredis_cluster.server.storage.loading import Loading
+from pyredis_cluster.server.storage.moving_directory import ServerDirectories
 from pyredis_cluster.server.storage.snapshots import Snapshots
 from pyredis_cluster.server.system_clock import SystemClock
 from pyredis_cluster.server.tls.tls import Tls
@@ -95,8 +97,9 @@ class Server:
         if may_fail:
             self.network = self._faulty_network = _faulty(self.network, random_source)
         self._own_disk: SystemDisk | None = None
+        self._directories = ServerDirectories()
         if disk is None:
-            disk = self._own_disk = SystemDisk(loop)
+            disk = self._own_disk = SystemDisk(loop, self._directories.locate)
         self.disk: Disk = disk
         self.freezer = Freezer(loop)
         self._stalls = Stalls(loop, self._loop_stalled)
@@ -194,12 +197,31 @@ class Server:
         """
         self.state.update_time()
         began_s = self.loop.time()
+        if self._own_disk is not None:
+            self._follow_directories()
         if self.config.is_sentinel:
             self._start_as_sentinel()
         else:
             await self._start_with_data()
         # The start has no timer by which a stall would be noticed, and the first pings bear its time.
         self._stalls.check(began_s)
+
+    def _follow_directories(self) -> None:
+        """Keep using the server's files if their directory is renamed or moved."""
+        self._directories.enter(self.config.text("dir"))
+        self.config.locate = self._directories.locate
+        self.log.locate = self._directories.locate
+        self.config.on_change("dir", self._directory_changed)
+        if self.owns_process:
+            follow_installation()
+            self.cron.every(1000, lambda now_ms: follow_installation())
+
+    def _directory_changed(self) -> None:
+        if self.stopped.is_set():
+            return
+        self._directories.enter(self.config.text("dir"))
+        if self.owns_process and self.config.text("logfile"):
+            self.log.to_file(self.config.path("logfile"))
 
     async def _start_with_data(self) -> None:
         self.log.role = "M"
@@ -577,6 +599,7 @@ class Server:
         self.clients.close_all()
         if self._own_disk is not None:
             self._own_disk.close()
+        self._directories.close()
         if self._faulty_network is not None:
             self._faulty_network.release()
 

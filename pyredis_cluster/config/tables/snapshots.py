@@ -37,6 +37,7 @@ SNAPSHOTS: Declarations = [
         Directory(),
         "",
         "Directory of all files with relative names.",
+        always_applied=True,
         protected=True,
         not_while_loading=True,
     ),

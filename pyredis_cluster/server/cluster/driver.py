@@ -91,6 +91,7 @@ class ClusterDriver(Cluster):
         except NodesFileError as error:
             log.warning(str(error))
             raise ClusterStartError from None
+        config.on_change("dir", lambda: self._file.move_to(config.path("cluster-config-file")))
         try:
             self.core = ClusterCore(
                 self.settings,

@@ -28,6 +28,9 @@ class NodesFile:
 
     def __init__(self, disk: Disk, path: str, name: str) -> None:
         self._name = name
+        self._disk = disk
+        self._path = path
+        self._new_path = path
         self._file = self._lock(disk, path)
         self._prepared: str | None = None
         self._must_sync = False
@@ -83,8 +86,17 @@ class NodesFile:
             fsync, self._must_sync = self._must_sync, False
             self.write(text, fsync=fsync)
 
+    def move_to(self, path: str) -> None:
+        """Use another path from the next write on, after CONFIG SET dir. The old file stays, as in Redis."""
+        self._new_path = path
+
     def write(self, text: str, *, fsync: bool) -> None:
         """Replace the content atomically. With `fsync`, it is on disk when this returns. Raises OSError."""
+        if self._new_path != self._path:
+            # Unlock first: both paths lead to the same file if its directory was renamed.
+            self._file.close()
+            self._file = self._disk.lock(self._new_path)
+            self._path = self._new_path
         self._file.replace(text.encode(_TEXT_ENCODING), sync=fsync)
         self._prepared = None
 

@@ -134,7 +134,7 @@ class Listeners:
         self._close_endpoint()
         if self.unix_path:
             with contextlib.suppress(OSError):
-                os.unlink(self.unix_path)
+                os.unlink(self._config.locate(self.unix_path))
             self.unix_path = ""
 
     def _close(self, kind: str) -> None:

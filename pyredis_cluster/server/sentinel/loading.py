@@ -75,7 +75,8 @@ def loaded_core(
     """
 
     def is_executable(path: bytes) -> bool:
-        return programs.is_executable(config.in_directory(path.decode("utf-8", "surrogateescape")))
+        script = config.in_directory(path.decode("utf-8", "surrogateescape"))
+        return programs.is_executable(config.locate(script))
 
     core = SentinelCore(
         settings,

@@ -31,7 +31,8 @@ class SentinelScripts:
         arguments = [os.fsdecode(word) for word in request.argv]
         config = self._server.config
         try:
-            process = self._programs.start(config.in_directory(arguments[0]), arguments, config.text("dir"))
+            script = config.locate(config.in_directory(arguments[0]))
+            process = self._programs.start(script, arguments, config.present_path("dir"))
         except (OSError, ValueError) as error:
             if isinstance(error, OSError) and error.errno in _NO_ROOM:
                 self._core.script_not_started(request.script_id)

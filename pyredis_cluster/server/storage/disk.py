@@ -14,7 +14,7 @@ from pyredis_cluster.server.real_time import has_real_threads
 from pyredis_cluster.server.storage import files
 from pyredis_cluster.server.storage.files import WRITE, force_to_disk, rename, replace_file, sync_directory
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
-from pyredis_cluster.system import Disk, File
+from pyredis_cluster.system import Disk, File, Locate, unmoved
 
 _MAP_FROM_BYTES = 1 << 20
 _SYNC_THREADS = 2
@@ -23,9 +23,10 @@ _Done = Callable[[OSError | None], None]
 
 
 class SystemDisk(Disk):
-    """Gives the servers of one event loop access to the file system."""
+    """Gives the servers of one event loop access to the file system. All paths pass through `locate`."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, locate: Locate = unmoved) -> None:
+        self._locate = locate
         self._loop = loop
         self._threads: futures.ThreadPoolExecutor | None = None
 
@@ -57,54 +58,54 @@ class SystemDisk(Disk):
             self._threads = None
 
     def create(self, path: str) -> SystemFile:
-        return SystemFile(os.open(path, WRITE | os.O_CREAT | os.O_TRUNC, 0o644), self._run)
+        return SystemFile(os.open(self._locate(path), WRITE | os.O_CREAT | os.O_TRUNC, 0o644), self._run)
 
     def append_to(self, path: str) -> SystemFile:
-        return SystemFile(os.open(path, WRITE | os.O_CREAT | os.O_APPEND, 0o644), self._run)
+        return SystemFile(os.open(self._locate(path), WRITE | os.O_CREAT | os.O_APPEND, 0o644), self._run)
 
     def read(self, path: str) -> bytes | memoryview:
-        with open(path, "rb") as file:
+        with open(self._locate(path), "rb") as file:
             # A file stays open for as long as it is mapped.
             if files.KEEPS_OPEN_FILES or os.fstat(file.fileno()).st_size < _MAP_FROM_BYTES:
                 return file.read()
             return memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
 
     def read_head(self, path: str, size: int) -> bytes:
-        with open(path, "rb") as file:
+        with open(self._locate(path), "rb") as file:
             return file.read(size)
 
     def size(self, path: str) -> int:
-        return os.stat(path).st_size
+        return os.stat(self._locate(path)).st_size
 
     def exists(self, path: str) -> bool:
-        return os.path.exists(path)
+        return os.path.exists(self._locate(path))
 
     def names(self, directory: str) -> list[str]:
-        return os.listdir(directory)
+        return os.listdir(self._locate(directory))
 
     def make_directory(self, path: str) -> None:
-        os.makedirs(path, 0o755, exist_ok=True)
+        os.makedirs(self._locate(path), 0o755, exist_ok=True)
 
     def lock(self, path: str) -> SystemLockedFile:
-        return SystemLockedFile(path, self._loop.call_soon)
+        return SystemLockedFile(path, self._loop.call_soon, self._locate)
 
     def replace(self, source: str, target: str) -> None:
-        rename(source, target)
+        rename(self._locate(source), self._locate(target))
 
     def replace_content(self, path: str, content: bytes) -> None:
-        replace_file(path, content)
+        replace_file(self._locate(path), content)
 
     def remove(self, path: str) -> None:
-        os.remove(path)
+        os.remove(self._locate(path))
 
     def truncate(self, path: str, size: int) -> None:
-        os.truncate(path, size)
+        os.truncate(self._locate(path), size)
 
     def sync_directory(self, path: str) -> None:
-        sync_directory(path)
+        sync_directory(self._locate(path))
 
     def sync_directory_soon(self, path: str, done: _Done) -> None:
-        self._run(lambda: self.sync_directory(path), done)
+        self._run(partial(sync_directory, self._locate(path)), done)
 
 
 class SystemFile(File):

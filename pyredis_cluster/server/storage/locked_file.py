@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.storage import files
 from pyredis_cluster.server.storage.files import WRITE, force_to_disk, rename, sync_directory
-from pyredis_cluster.system import LockedFile
+from pyredis_cluster.system import Locate, LockedFile, unmoved
 
 if sys.platform == "win32":
     import msvcrt
@@ -46,12 +46,20 @@ class SystemLockedFile(LockedFile):
     but cannot be locked.
     """
 
-    def __init__(self, path: str, call_soon: Callable[[Callable[[], None]], object]) -> None:
-        self.path = path
+    def __init__(
+        self, path: str, call_soon: Callable[[Callable[[], None]], object], locate: Locate = unmoved
+    ) -> None:
+        self._first_path = path
+        self._locate = locate
         self._call_soon = call_soon
         self._replaced_fd = -1
         self._fd = self._open_locked()
         not_inherited(self)
+
+    @property
+    def path(self) -> str:
+        """The present path of the file."""
+        return self._locate(self._first_path)
 
     def fileno(self) -> int:
         """The descriptor that holds the lock; -1 after `close`."""

@@ -29,7 +29,7 @@ class CertificateWatch:
         self._tls = tls
         self._contents = self._read_files()
         self._checked_ms = 0
-        path = tls.config.path
+        path = tls.config.present_path
         authorities = context.get_ca_certs() + _decoded(*self._authority_files())
         self.facts = {
             **_facts("server", _decoded(path("tls-cert-file"))),
@@ -53,12 +53,12 @@ class CertificateWatch:
                 self._tls.log.notice("TLS materials reloaded successfully")
 
     def _authority_files(self) -> list[str]:
-        directory = self._tls.config.path("tls-ca-cert-dir")
+        directory = self._tls.config.present_path("tls-ca-cert-dir")
         return list(map(str, Path(directory).glob("*"))) if directory else []
 
     def _read_files(self) -> dict[str, bytes]:
         contents = {}
-        for path in (*map(self._tls.config.path, _FILES), *self._authority_files()):
+        for path in (*map(self._tls.config.present_path, _FILES), *self._authority_files()):
             with contextlib.suppress(OSError):
                 contents[path] = Path(path).read_bytes()
         return contents

@@ -117,7 +117,7 @@ class _Loader:
 
     def _load_certificate(self, context: ssl.SSLContext, prefix: str) -> None:
         config = self._config
-        certificate, key = config.path(f"{prefix}cert-file"), config.path(f"{prefix}key-file")
+        certificate, key = config.present_path(f"{prefix}cert-file"), config.present_path(f"{prefix}key-file")
         password = config.data(f"{prefix}key-file-pass")
         try:
             # Pass a password even if it is empty, or OpenSSL would ask for one at the terminal.
@@ -130,7 +130,10 @@ class _Loader:
             raise self._fail(f"Failed to load {what}: {path}: {reason}") from None
 
     def _load_authorities(self, context: ssl.SSLContext) -> None:
-        file, directory = self._config.path("tls-ca-cert-file"), self._config.path("tls-ca-cert-dir")
+        file, directory = (
+            self._config.present_path("tls-ca-cert-file"),
+            self._config.present_path("tls-ca-cert-dir"),
+        )
         if not file and not directory:
             return
         try:
@@ -168,7 +171,7 @@ class _Loader:
                 self._log.warning(f"The tls-session-… directives have no effect: {_NO_ACCESS}")
 
     def _set_dh_parameters(self, context: ssl.SSLContext) -> None:
-        path = self._config.path("tls-dh-params-file")
+        path = self._config.present_path("tls-dh-params-file")
         if not path:
             try:
                 openssl.choose_dh_parameters(context)
