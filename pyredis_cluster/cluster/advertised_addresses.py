@@ -14,7 +14,7 @@ from typing import Final
 from pyredis_cluster.cluster.node import KnownNode
 from pyredis_cluster.cluster.state import ClusterState
 from pyredis_cluster.cluster.wire import Detail
-from pyredis_cluster.config.announcing import ANY, SAME, AnnounceRule
+from pyredis_cluster.config.announcing import AnnounceRule, rule_for
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +64,7 @@ def advertised_addresses_via(rules: Iterable[AnnounceRule], via: str) -> Adverti
 
     `via` is "" for a Unix socket.
     """
-    for rule in rules:
-        if rule.via in (ANY, via):
-            return AdvertisedAddresses(via if rule.host == SAME else rule.host, rule.port_shift)
-    return AS_ANNOUNCED
+    rule = rule_for(rules, via)
+    if not rule.host:
+        return AS_ANNOUNCED
+    return AdvertisedAddresses(rule.host, rule.port_shift)

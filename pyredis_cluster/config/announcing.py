@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from pyredis_cluster.config.kinds import BadValue, Kind
@@ -29,6 +29,17 @@ class AnnounceRule(NamedTuple):
     def __str__(self) -> str:
         shift = f":{self.port_shift:+}" if self.port_shift else ""
         return f"{self.via} {self.host}{shift}"
+
+
+def rule_for(rules: Iterable[AnnounceRule], via: str) -> AnnounceRule:
+    """The first rule for a client that connected to the address `via`, with `same` replaced by that address.
+
+    `via` is "" for a Unix socket. The result has an empty host if the client's addresses stay unchanged.
+    """
+    for rule in rules:
+        if rule.via in (ANY, via):
+            return AnnounceRule(via, via if rule.host == SAME else rule.host, rule.port_shift)
+    return AnnounceRule(via, "", 0)
 
 
 class AnnounceRules(Kind[tuple[AnnounceRule, ...]]):

@@ -1,14 +1,19 @@
-"""Replies to SENTINEL subcommands and INFO that show what a sentinel knows."""
+"""Replies to SENTINEL subcommands and INFO that show what a sentinel knows.
+
+`announced` translates the addresses for the client that gets the reply.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from pyredis_cluster.execution.clients.announced_addresses import UNCHANGED, AnnouncedAddresses
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NULL_ARRAY, Reply, Status
 from pyredis_cluster.sentinel.admin import find_master
+from pyredis_cluster.sentinel.announcing import replica_name
 from pyredis_cluster.sentinel.instance import (
     COORDINATED_FAILOVER,
     DOWN,
@@ -50,38 +55,40 @@ _FLAGS_AFTER_LINK = (
 )
 
 
-def masters(state: SentinelState) -> list[Fields]:
+def masters(state: SentinelState, announced: AnnouncedAddresses = UNCHANGED) -> list[Fields]:
     """The reply of SENTINEL MASTERS."""
-    return instances(state, state.masters.values())
+    return instances(state, state.masters.values(), announced)
 
 
-def master(state: SentinelState, name: bytes) -> Fields:
+def master(state: SentinelState, name: bytes, announced: AnnouncedAddresses = UNCHANGED) -> Fields:
     """The reply of SENTINEL MASTER. Raises CommandError if no master has that name."""
-    return describe(state, find_master(state, name))
+    return describe(state, find_master(state, name), announced)
 
 
-def replicas(state: SentinelState, name: bytes) -> list[Fields]:
+def replicas(state: SentinelState, name: bytes, announced: AnnouncedAddresses = UNCHANGED) -> list[Fields]:
     """The reply of SENTINEL REPLICAS. Raises CommandError if no master has that name."""
-    return instances(state, find_master(state, name).replicas.values())
+    return instances(state, find_master(state, name).replicas.values(), announced)
 
 
-def sentinels(state: SentinelState, name: bytes) -> list[Fields]:
+def sentinels(state: SentinelState, name: bytes, announced: AnnouncedAddresses = UNCHANGED) -> list[Fields]:
     """The reply of SENTINEL SENTINELS. Raises CommandError if no master has that name."""
-    return instances(state, find_master(state, name).sentinels.values())
+    return instances(state, find_master(state, name).sentinels.values(), announced)
 
 
-def instances(state: SentinelState, table: Iterable[Instance]) -> list[Fields]:
+def instances(
+    state: SentinelState, table: Iterable[Instance], announced: AnnouncedAddresses = UNCHANGED
+) -> list[Fields]:
     """The fields of each instance, except replicas with `replica-announced no`."""
     return [
-        describe(state, instance)
+        describe(state, instance, announced)
         for instance in table
         if not isinstance(instance, Replica) or instance.is_announced
     ]
 
 
-def describe(state: SentinelState, instance: Instance) -> Fields:
+def describe(state: SentinelState, instance: Instance, announced: AnnouncedAddresses = UNCHANGED) -> Fields:
     """All fields of one instance, as SENTINEL MASTER shows them. Source: addReplySentinelRedisInstance."""
-    fields = _common(state, instance)
+    fields = _common(state, instance, announced)
     if isinstance(instance, DataInstance):
         fields[b"info-refresh"] = _age(state, instance.info_ms)
         fields[b"role-reported"] = b"master" if instance.role_reported == "master" else b"slave"
@@ -89,7 +96,7 @@ def describe(state: SentinelState, instance: Instance) -> Fields:
     if isinstance(instance, Master):
         fields |= _of_master(instance)
     elif isinstance(instance, Replica):
-        fields |= _of_replica(instance)
+        fields |= _of_replica(instance, announced)
     elif isinstance(instance, OtherSentinel):
         fields[b"last-hello-message"] = b"%d" % (state.now_ms - instance.last_hello_ms)
         fields[b"voted-leader"] = instance.leader or b"?"
@@ -97,12 +104,17 @@ def describe(state: SentinelState, instance: Instance) -> Fields:
     return fields
 
 
-def _common(state: SentinelState, instance: Instance) -> Fields:
+def _common(state: SentinelState, instance: Instance, announced: AnnouncedAddresses) -> Fields:
     link, now_ms = instance.link, state.now_ms
+    own_address = state.announced(instance.address), instance.address.port
+    host, port = announced.of_bytes(*own_address)
+    name = instance.name
+    if isinstance(instance, Replica) and (host, port) != own_address:
+        name = replica_name(host, port)
     fields = {
-        b"name": instance.name,
-        b"ip": state.announced(instance.address),
-        b"port": b"%d" % instance.address.port,
+        b"name": name,
+        b"ip": host,
+        b"port": b"%d" % port,
         b"runid": instance.run_id or b"",
         b"flags": _flags(instance),
         b"link-pending-commands": b"%d" % link.pending_commands,
@@ -150,25 +162,28 @@ def _of_master(master: Master) -> Fields:
     return fields
 
 
-def _of_replica(replica: Replica) -> Fields:
+def _of_replica(replica: Replica, announced: AnnouncedAddresses) -> Fields:
+    known_host = b"?" if replica.master_host is None else replica.master_host
+    host, port = announced.of_bytes(known_host, replica.master_port)
     return {
         b"master-link-down-time": b"%d" % replica.master_link_down_ms,
         b"master-link-status": b"ok" if replica.master_link_up else b"err",
-        b"master-host": b"?" if replica.master_host is None else replica.master_host,
-        b"master-port": b"%d" % replica.master_port,
+        b"master-host": host,
+        b"master-port": b"%d" % port,
         b"slave-priority": b"%d" % replica.priority,
         b"slave-repl-offset": b"%d" % replica.repl_offset,
         b"replica-announced": b"%d" % replica.is_announced,
     }
 
 
-def master_address(state: SentinelState, name: bytes) -> Reply:
+def master_address(state: SentinelState, name: bytes, announced: AnnouncedAddresses = UNCHANGED) -> Reply:
     """The reply of SENTINEL GET-MASTER-ADDR-BY-NAME: [host, port], or a null array for an unknown master."""
     master = state.masters.get(name)
     if master is None:
         return NULL_ARRAY
     address = master.current_address
-    return [state.announced(address), b"%d" % address.port]
+    host, port = announced.of_bytes(state.announced(address), address.port)
+    return [host, b"%d" % port]
 
 
 def is_master_down(state: SentinelState, ip: bytes, port: bytes, epoch: bytes, candidate: bytes) -> list[Any]:
@@ -248,7 +263,7 @@ def info_cache(state: SentinelState, names: Sequence[bytes]) -> list[Any]:
     return reply
 
 
-def info_fields(state: SentinelState) -> list[tuple[bytes, bytes]]:
+def info_fields(state: SentinelState, announced: AnnouncedAddresses = UNCHANGED) -> list[tuple[bytes, bytes]]:
     """The fields of INFO's section `Sentinel`. Source: sentinelInfoCommand."""
     tilted_s = (state.now_ms - state.tilt_start_ms) // 1000 if state.is_tilted else -1
     fields = [
@@ -262,7 +277,7 @@ def info_fields(state: SentinelState) -> list[tuple[bytes, bytes]]:
     for index, master in enumerate(state.masters.values()):
         status = b"odown" if master.flags & O_DOWN else b"sdown" if master.flags & S_DOWN else b"ok"
         counts = len(master.replicas), len(master.sentinels) + 1
-        address = state.announced(master.address), master.address.port
+        address = announced.of_bytes(state.announced(master.address), master.address.port)
         words = b"name=%b,status=%b,address=%b:%d,slaves=%d,sentinels=%d"
         fields.append((b"master%d" % index, words % (master.name, status, *address, *counts)))
     return fields

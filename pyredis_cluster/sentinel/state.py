@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from pyredis_cluster.sentinel.announcing import replica_name
 from pyredis_cluster.sentinel.instance import Address, Connection, Link, Master
 from pyredis_cluster.sentinel.periods import Periods
 from pyredis_cluster.sentinel.ready import Log, LogLevel, Ready, Step
@@ -132,8 +133,7 @@ class SentinelState:
 
     def announced_with_port(self, address: Address) -> bytes:
         """`host:port` or `[ipv6]:port`, as told to clients. It is also the name of a replica."""
-        host = self.announced(address)
-        return b"[%b]:%d" % (host, address.port) if b":" in host else b"%b:%d" % (host, address.port)
+        return replica_name(self.announced(address), address.port)
 
 
 def is_same_address(one: Address, other: Address) -> bool:

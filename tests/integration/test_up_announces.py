@@ -42,8 +42,10 @@ async def use(host: str, port: int) -> set[str]:
 
 
 @contextlib.asynccontextmanager
-async def forwarded(ports: Sequence[int], to_ports: Sequence[int]) -> AsyncIterator[None]:
-    """Forward connections from `ports` of 127.0.0.1 to `to_ports` of OTHER, another address of this host."""
+async def forwarded(
+    ports: Sequence[int], to_ports: Sequence[int], to_host: str = OTHER
+) -> AsyncIterator[None]:
+    """Forward connections from `ports` of 127.0.0.1 to `to_ports` of `to_host`."""
 
     async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(OSError):
@@ -58,7 +60,12 @@ async def forwarded(ports: Sequence[int], to_ports: Sequence[int]) -> AsyncItera
             async def accept(
                 reader: asyncio.StreamReader, writer: asyncio.StreamWriter, to_port: int = to_port
             ) -> None:
-                far_reader, far_writer = await asyncio.open_connection(OTHER, to_port)
+                stack.callback(writer.close)
+                try:
+                    far_reader, far_writer = await asyncio.open_connection(to_host, to_port)
+                except OSError:
+                    writer.close()
+                    return
                 await asyncio.gather(pump(reader, far_writer), pump(far_reader, writer))
 
             await stack.enter_async_context(await asyncio.start_server(accept, "127.0.0.1", port))

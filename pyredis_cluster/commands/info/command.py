@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info.additions import InfoAdditions, Layout, layout_of
 from pyredis_cluster.commands.info.fields import Facts, Fields, Section, newer_than
-from pyredis_cluster.commands.info.sections import SECTIONS
+from pyredis_cluster.commands.info.sections import SECTIONS, replication
 from pyredis_cluster.commands.registry import declared
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.announced_addresses import replication_announced_to
 from pyredis_cluster.execution.declarations.command import LOADING, STALE, Category
 from pyredis_cluster.execution.declarations.group import Group
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR
@@ -111,9 +112,15 @@ def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Sectio
     """
     wanted = wanted_names(argv)
     facts = call.server.host.information()
-    for title, describe in SECTIONS.items():
+    for title, describe in _sections_for(call).items():
         if title.lower() in wanted:
             yield title, describe, facts
+
+
+def _sections_for(call: Call) -> dict[str, Section]:
+    """The function for each section by title, with the addresses that this client is shown."""
+    announced = replication_announced_to(call.session, call.server.config)
+    return {**SECTIONS, "Replication": partial(replication, announced=announced)}
 
 
 def text_of(sections: Sequence[tuple[str, Fields]]) -> bytes:
@@ -128,11 +135,12 @@ def text_of(sections: Sequence[tuple[str, Fields]]) -> bytes:
 @info.since("7.4.0,valkey-8.0.0", "INFO")
 def info_with_additions(call: Call, argv: list[bytes]) -> Reply:
     """INFO with the fields and sections of the emulated version."""
-    return Verbatim(text_of(newer_sections(call.server, wanted_names(argv))))
+    return Verbatim(text_of(newer_sections(call, wanted_names(argv))))
 
 
-def newer_sections(server: ServerState, wanted: set[str]) -> list[tuple[str, Fields]]:
+def newer_sections(call: Call, wanted: set[str]) -> list[tuple[str, Fields]]:
     """Title and fields of each requested INFO section. `wanted` has lower-case section or group names."""
+    server = call.server
     layout = _layout(server.version)
     facts = server.host.information()
 
@@ -144,7 +152,7 @@ def newer_sections(server: ServerState, wanted: set[str]) -> list[tuple[str, Fie
                 yield from following(section.title)
 
     sections: list[tuple[str, Fields]] = []
-    for title, describe in SECTIONS.items():
+    for title, describe in _sections_for(call).items():
         if title.lower() in wanted:
             sections.append((title, describe(server, facts)))
         sections += following(title)

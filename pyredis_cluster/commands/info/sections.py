@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.commands.info import memory as info_memory
 from pyredis_cluster.commands.info import statistics as info_statistics
 from pyredis_cluster.commands.info.fields import Facts, Fields, Section
+from pyredis_cluster.execution.clients.announced_addresses import UNCHANGED, AnnouncedAddresses
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
 from pyredis_cluster.execution.interfaces.replicas import is_replica
 from pyredis_cluster.keyspace.keyspace import ACCESS_CLOCK_MASK
@@ -114,23 +115,25 @@ def persistence(server: ServerState, facts: Facts) -> Fields:
             yield field, value
 
 
-def replication(server: ServerState, facts: Facts) -> Fields:
-    """The fields of section Replication."""
+def replication(server: ServerState, facts: Facts, announced: AnnouncedAddresses = UNCHANGED) -> Fields:
+    """The fields of section Replication. `announced` translates the addresses for the client."""
     config = server.config
     state = server.replication
     roles = server.replication_roles
     replicas = server.replicas
     now_ms = server.now_ms
     yield "role", "slave" if is_replica(server) else "master"
-    if roles is not None:
-        yield from roles.info()
+    if roles is not None and roles.primary is not None:
+        host, port = announced.of(*roles.primary)
+        yield from dict(roles.info(), master_host=host, master_port=port).items()
     yield "connected_slaves", len(replicas) if replicas is not None else 0
     if config.integer("min-replicas-to-write") and config.integer("min-replicas-max-lag"):
         yield "min_slaves_good_slaves", replicas.good_count if replicas is not None else 0
     for number, replica in enumerate(replicas or ()):
+        host, port = announced.of(replica.shown_host, replica.listening_port)
         yield (
             f"slave{number}",
-            f"ip={replica.shown_host},port={replica.listening_port},state={replica.shown_state},"
+            f"ip={host},port={port},state={replica.shown_state},"
             f"offset={replica.ack_offset},lag={replica.lag_s(now_ms)}",
         )
     yield "master_failover_state", roles.failover_state if roles is not None else "no-failover"

@@ -14,6 +14,7 @@ from typing import Final
 from pyredis_cluster.commands.cluster.container import as_text, cluster_node
 from pyredis_cluster.commands.server.databases import server
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.announced_addresses import replication_announced_to
 from pyredis_cluster.execution.declarations.command import (
     ADMIN,
     ALLOW_BUSY,
@@ -207,8 +208,9 @@ def role(call: Call, argv: list[bytes]) -> Reply:
     For a replica: `slave`, host and port of its primary, the state of the link, and its offset or -1.
     """
     roles = call.server.replication_roles
+    announced = replication_announced_to(call.session, call.server.config)
     if roles is not None and roles.primary is not None:
-        host, port = roles.primary
+        host, port = announced.of(*roles.primary)
         return [
             b"slave",
             host.encode("utf-8", "surrogateescape"),
@@ -216,15 +218,13 @@ def role(call: Call, argv: list[bytes]) -> Reply:
             roles.link_state.encode(),
             roles.stream_offset,
         ]
-    replicas: list[Reply] = [
-        [
-            replica.shown_host.encode("utf-8", "surrogateescape"),
-            b"%d" % replica.listening_port,
-            b"%d" % replica.ack_offset,
-        ]
-        for replica in call.server.replicas or ()
-        if replica.is_online
-    ]
+    replicas: list[Reply] = []
+    for replica in call.server.replicas or ():
+        if replica.is_online:
+            host, port = announced.of(replica.shown_host, replica.listening_port)
+            replicas.append(
+                [host.encode("utf-8", "surrogateescape"), b"%d" % port, b"%d" % replica.ack_offset]
+            )
     return [b"master", call.server.replication.offset, replicas]
 
 

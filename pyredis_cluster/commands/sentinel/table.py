@@ -14,6 +14,7 @@ from pyredis_cluster.commands.sentinel import changes as sentinel_changes
 from pyredis_cluster.commands.sentinel import views as sentinel_views
 from pyredis_cluster.commands.sentinel.container import sentinel
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.announced_addresses import announced_to
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.declarations.group import Additions
 from pyredis_cluster.execution.declarations.versions import with_additions
@@ -61,7 +62,8 @@ def info(call: Call, argv: list[bytes]) -> Reply:
 
 
 def _fields(call: Call) -> Iterator[tuple[str, object]]:
-    for field, value in sentinel_of(call.server).info_fields():
+    announced = announced_to(call.session, call.server.config)
+    for field, value in sentinel_of(call.server).info_fields(announced):
         yield field.decode(), value.decode("utf-8", "surrogateescape")
 
 

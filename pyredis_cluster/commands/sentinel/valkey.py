@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from pyredis_cluster.commands.sentinel.container import sentinel
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.announced_addresses import UNCHANGED
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.declarations.group import Additions
 from pyredis_cluster.execution.declarations.help import with_help_changed
@@ -69,6 +70,6 @@ def failover(call: Call, argv: list[bytes]) -> Reply:
         raise wrong_arity("sentinel|failover")
     watcher = sentinel_of(call.server)
     if len(argv) == 4 and argv[3].upper() != b"COORDINATED":
-        watcher.master(argv[2])  # the error for an unknown primary comes first
+        watcher.master(argv[2], UNCHANGED)  # the error for an unknown primary comes first
         raise CommandError("ERR Unknown failover option specified")
     return watcher.fail_over(argv[2], is_coordinated=len(argv) == 4)

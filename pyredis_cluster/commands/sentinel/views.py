@@ -6,6 +6,7 @@ from typing import Final
 
 from pyredis_cluster.commands.sentinel.container import sentinel
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.announced_addresses import announced_to
 from pyredis_cluster.execution.declarations.command import ADMIN
 from pyredis_cluster.execution.interfaces.sentinel import sentinel_of
 from pyredis_cluster.protocol.reply import Reply
@@ -26,7 +27,7 @@ def masters(call: Call, argv: list[bytes]) -> Reply:
 
     An array with a map for each monitored master: its state and settings.
     """
-    return sentinel_of(call.server).masters()
+    return sentinel_of(call.server).masters(announced_to(call.session, call.server.config))
 
 
 @sentinel.command(
@@ -43,7 +44,7 @@ def master(call: Call, argv: list[bytes]) -> Reply:
 
     A map with the state and settings of the master. Raises an error for an unknown master.
     """
-    return sentinel_of(call.server).master(argv[2])
+    return sentinel_of(call.server).master(argv[2], announced_to(call.session, call.server.config))
 
 
 @sentinel.command(
@@ -60,7 +61,7 @@ def replicas(call: Call, argv: list[bytes]) -> Reply:
 
     An array with a map for each known replica of the master. Raises an error for an unknown master.
     """
-    return sentinel_of(call.server).replicas(argv[2])
+    return sentinel_of(call.server).replicas(argv[2], announced_to(call.session, call.server.config))
 
 
 @sentinel.command(
@@ -80,7 +81,7 @@ def slaves(call: Call, argv: list[bytes]) -> Reply:
     The old name of SENTINEL REPLICAS: an array with a map for each known replica of the master. Raises an
     error for an unknown master.
     """
-    return sentinel_of(call.server).replicas(argv[2])
+    return sentinel_of(call.server).replicas(argv[2], announced_to(call.session, call.server.config))
 
 
 @sentinel.command(
@@ -98,7 +99,7 @@ def sentinels(call: Call, argv: list[bytes]) -> Reply:
     An array with a map for each other sentinel that monitors the master. Raises an error for an unknown
     master.
     """
-    return sentinel_of(call.server).sentinels(argv[2])
+    return sentinel_of(call.server).sentinels(argv[2], announced_to(call.session, call.server.config))
 
 
 @sentinel.command(
@@ -116,7 +117,7 @@ def get_master_addr_by_name(call: Call, argv: list[bytes]) -> Reply:
     Host and port of the master, during a failover those of the promoted replica. A null array if no master
     has that name.
     """
-    return sentinel_of(call.server).master_address(argv[2])
+    return sentinel_of(call.server).master_address(argv[2], announced_to(call.session, call.server.config))
 
 
 @sentinel.command(

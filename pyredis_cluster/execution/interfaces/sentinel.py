@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from pyredis_cluster.protocol.reply import Reply
 
 if TYPE_CHECKING:
+    from pyredis_cluster.execution.clients.announced_addresses import AnnouncedAddresses
     from pyredis_cluster.execution.server_state import ServerState
 
 
@@ -15,7 +16,7 @@ class Sentinel(Protocol):
     """This server as a sentinel. Names, patterns and options are as the client sent them.
 
     Methods that change the sentinel save sentinel.conf before they return. If that fails they raise
-    CommandError, although the change is in effect.
+    CommandError, although the change is in effect. `announced` translates the addresses in a reply.
     """
 
     @property
@@ -25,19 +26,19 @@ class Sentinel(Protocol):
     def hello_received(self, payload: bytes) -> None:
         """Act on a hello message from another sentinel. Malformed ones are ignored."""
 
-    def masters(self) -> Reply:
+    def masters(self, announced: AnnouncedAddresses) -> Reply:
         """The reply of SENTINEL MASTERS."""
 
-    def master(self, name: bytes) -> Reply:
+    def master(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
         """The reply of SENTINEL MASTER. Raises CommandError if no master has that name."""
 
-    def replicas(self, name: bytes) -> Reply:
+    def replicas(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
         """The reply of SENTINEL REPLICAS. Raises CommandError if no master has that name."""
 
-    def sentinels(self, name: bytes) -> Reply:
+    def sentinels(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
         """The reply of SENTINEL SENTINELS. Raises CommandError if no master has that name."""
 
-    def master_address(self, name: bytes) -> Reply:
+    def master_address(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
         """The reply of SENTINEL GET-MASTER-ADDR-BY-NAME: [host, port], or a null array for an unknown
         master.
         """
@@ -103,7 +104,7 @@ class Sentinel(Protocol):
     def simulate_failure(self, options: Sequence[bytes]) -> Reply:
         """Let the sentinel crash at a step of its next failover. Raises CommandError for an unknown step."""
 
-    def info_fields(self) -> Sequence[tuple[bytes, bytes]]:
+    def info_fields(self, announced: AnnouncedAddresses) -> Sequence[tuple[bytes, bytes]]:
         """The fields of INFO's section `Sentinel`."""
 
     def tilt_count(self) -> int:

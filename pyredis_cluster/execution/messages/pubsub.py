@@ -125,6 +125,15 @@ class PubSub:
                     receivers += _deliver(subscribers, Push([b"pmessage", pattern, channel, message]))
         return receivers
 
+    def publish_to_each(self, channel: bytes, message_for: Callable[[Client], bytes]) -> None:
+        """Like `publish`, but each subscriber gets the message that `message_for` returns for it."""
+        for session in list(self.channels.get(channel, ())):
+            _deliver({session: None}, Push([b"message", channel, message_for(session)]))
+        for pattern, subscribers in list(self.patterns.items()):
+            if self._matchers[pattern](channel):
+                for session in list(subscribers):
+                    _deliver({session: None}, Push([b"pmessage", pattern, channel, message_for(session)]))
+
     def publish_to_shard(self, channel: bytes, message: bytes) -> int:
         """Deliver a message to the subscribers of a shard channel. Returns their number."""
         sessions = self.shard_channels.get(channel)

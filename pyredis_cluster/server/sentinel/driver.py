@@ -7,10 +7,12 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.config.loader import ConfigFileError
+from pyredis_cluster.execution.clients.announced_addresses import AnnouncedAddresses, announced_to
 from pyredis_cluster.execution.interfaces.sentinel import Sentinel
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.sentinel import admin, describe, global_config, hello
+from pyredis_cluster.sentinel.announcing import announced_payload
 from pyredis_cluster.sentinel.ready import (
     Connect,
     Disconnect,
@@ -131,7 +133,7 @@ class SentinelDriver(Sentinel):
                 if self._state.observer is not None and level in ("notice", "warning"):
                     self._state.observer.sentinel_published(type.decode(), payload.decode("utf-8", "replace"))
                 if publish:
-                    self._state.pubsub.publish(type, payload)
+                    self._publish(type, payload)
             case Send(link_id, argv):
                 if self.tap is not None:
                     self.tap(link_id, argv)
@@ -149,6 +151,15 @@ class SentinelDriver(Sentinel):
             case Exit(code):
                 self._has_exited = True
                 self._server.stopping.fail(code)
+
+    def _publish(self, channel: bytes, payload: bytes) -> None:
+        config = self._state.config
+        if config.announce_rules:
+            self._state.pubsub.publish_to_each(
+                channel, lambda client: announced_payload(payload, announced_to(client, config))
+            )
+        else:
+            self._state.pubsub.publish(channel, payload)
 
     def stalled(self, duration_ms: int) -> None:
         """Note that the event loop, which other servers share, has not run for a time."""
@@ -212,20 +223,20 @@ class SentinelDriver(Sentinel):
         with self._flushing():
             hello.receive_hello(self._sentinel, payload)
 
-    def masters(self) -> Reply:
-        return describe.masters(self._sentinel)
+    def masters(self, announced: AnnouncedAddresses) -> Reply:
+        return describe.masters(self._sentinel, announced)
 
-    def master(self, name: bytes) -> Reply:
-        return describe.master(self._sentinel, name)
+    def master(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
+        return describe.master(self._sentinel, name, announced)
 
-    def replicas(self, name: bytes) -> Reply:
-        return describe.replicas(self._sentinel, name)
+    def replicas(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
+        return describe.replicas(self._sentinel, name, announced)
 
-    def sentinels(self, name: bytes) -> Reply:
-        return describe.sentinels(self._sentinel, name)
+    def sentinels(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
+        return describe.sentinels(self._sentinel, name, announced)
 
-    def master_address(self, name: bytes) -> Reply:
-        return describe.master_address(self._sentinel, name)
+    def master_address(self, name: bytes, announced: AnnouncedAddresses) -> Reply:
+        return describe.master_address(self._sentinel, name, announced)
 
     def is_master_down(self, ip: bytes, port: bytes, epoch: bytes, run_id: bytes) -> Reply:
         with self._flushing():  # the vote must be saved before the reply is sent
@@ -285,8 +296,8 @@ class SentinelDriver(Sentinel):
         with self._flushing():
             return admin.simulate_failure(self._sentinel, options)
 
-    def info_fields(self) -> Sequence[tuple[bytes, bytes]]:
-        return describe.info_fields(self._sentinel)
+    def info_fields(self, announced: AnnouncedAddresses) -> Sequence[tuple[bytes, bytes]]:
+        return describe.info_fields(self._sentinel, announced)
 
     def tilt_count(self) -> int:
         return self._sentinel.tilt_count
