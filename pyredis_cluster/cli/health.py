@@ -42,13 +42,16 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
 
     Returns the exit code, 0 if every node serves clients.
     """
-    ports = _client_ports(processes)
+    ports = _listening_ports(processes)
     if not ports:
         print("no node listens")
         return 1
     # Use the command line of the oldest process: the other processes of `up --processes` are its children,
     # and get their options from it.
-    access = _access(processes[min(processes)])
+    oldest = min(processes)
+    access = _access(oldest, processes[oldest])
+    if not access.has_sentinels:
+        ports = [port for port in ports if port - BUS_PORT_OFFSET not in ports]
     problems = [f"port {port}: {problem}" for port in ports if (problem := _problem(port, access))]
     print("\n".join(problems) or f"ports that serve: {', '.join(map(str, ports))}")
     return 1 if problems else 0
@@ -66,30 +69,32 @@ def running_servers() -> Iterator[tuple[int, list[str]]]:
                 yield int(directory.name), []
 
 
-def _client_ports(process_ids: Iterable[int]) -> list[int]:
-    """The ports on which these processes listen, without those of the cluster bus."""
+def _listening_ports(process_ids: Iterable[int]) -> list[int]:
+    """The ports on which these processes listen."""
     sockets: set[str] = set()
     for process_id in process_ids:
         with contextlib.suppress(OSError):
             sockets |= open_targets(Path(f"/proc/{process_id}"))
     ports = {port for inode, port in listening_sockets() if f"socket:[{inode}]" in sockets}
-    return sorted(port for port in ports if port - BUS_PORT_OFFSET not in ports)
+    return sorted(ports)
 
 
 class _Access(NamedTuple):
     """How to connect to the nodes. `tls` has the options of TLS, or is None if no port uses TLS.
 
     If `tls` is set, `tls_port` is the only port that uses TLS, or 0 if all ports do.
+    With `has_sentinels`, no port belongs to a cluster bus.
     """
 
     host: str = "127.0.0.1"
     login: Login = Login()
     tls: TlsOptions | None = None
     tls_port: int = 0
+    has_sentinels: bool = False
 
 
-def _access(arguments: Sequence[str]) -> _Access:
-    """How to connect to the nodes that were started with these arguments."""
+def _access(process_id: int, arguments: Sequence[str]) -> _Access:
+    """How to connect to the nodes of a process that was started with these arguments."""
     # Imported here, because the check does not need these modules while no server listens yet.
     from pyredis_cluster.cli.commands import up
     from pyredis_cluster.cli.configuration import load_config
@@ -125,17 +130,25 @@ def _access(arguments: Sequence[str]) -> _Access:
             chosen = [name for name in ("bind", "config_file") if given[name]]
             options = with_options_of(last, options, chosen)
         if options.tls:
-            options = replace(options, certificates=_certificates(options.directory))
+            options = replace(options, certificates=_certificates(process_id, options.directory))
         config = shared_config(options)
         host = with_bind_of_file(options).host
-        return _Access(host, login_for(config, _COMMANDS), _tls_of(config) if options.tls else None)
+        tls = _tls_of(config) if options.tls else None
+        has_sentinels = bool(given["sentinels"] or options.shape.sentinels)
+        return _Access(host, login_for(config, _COMMANDS), tls, has_sentinels=has_sentinels)
     return _Access()
 
 
-def _certificates(directory: str | None) -> str:
-    """The directory in which `up --tls` has its certificates: without --dir, the newest temporary one."""
+def _certificates(process_id: int, directory: str | None) -> str:
+    """The directory in which a process of `up --tls` has its certificates. `directory` is its --dir."""
     if directory is not None:
         return os.path.join(directory, "tls")
+    # The process locks a file beside its scratch directory, unless it had to use a temporary one.
+    with contextlib.suppress(OSError):
+        for target in open_targets(Path(f"/proc/{process_id}")):
+            certificates = os.path.join(target.removesuffix(".lock"), "tls")
+            if target.endswith(".lock") and os.path.isdir(certificates):
+                return certificates
     found = Path(tempfile.gettempdir()).glob("pyredis-cluster-*/tls")
     return str(max(found, key=lambda path: path.stat().st_mtime, default=""))
 
@@ -169,8 +182,8 @@ def _problem(port: int, access: _Access) -> str:
         return getattr(error, "strerror", None) or str(error)
     ping, info = replies[-2:]
     if isinstance(ping, hiredis.ReplyError):
-        # NOAUTH or NOPERM means that the password was changed after the start. The node does answer, so count
-        # it as healthy, although the state of the cluster stays unknown.
+        # NOAUTH or NOPERM means that the password was changed after the start, or that a sentinel has its
+        # own. The node does answer, so count it as healthy, although the state of a cluster stays unknown.
         return "" if str(ping).startswith(("NOAUTH", "NOPERM")) else str(ping)
     if isinstance(info, bytes) and b"cluster_state:ok" not in info:
         return "the cluster is down"

@@ -77,6 +77,36 @@ def test_healthy_when_ready(
             process.terminate()
 
 
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--requirepass servers",
+        "--sentinel-password sentinels --processes",
+        "--requirepass servers --sentinel-password sentinels --tls --dir data",
+    ],
+)
+def test_healthy_with_sentinels(
+    options: str,
+    port: int,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    # The distance of a cluster bus port, which the check must not take it for.
+    sentinel_port = port + 10000
+    arguments = (
+        f"up --sentinels 1 --replicas 0 --json --port {port} --sentinel-port {sentinel_port} {options}"
+    )
+    with subprocess.Popen([PROGRAM, *arguments.split()], stdout=subprocess.PIPE) as process:
+        try:
+            assert b'"url"' in process.stdout.readline()
+            assert health.check(family_of(process.pid)) == 0
+            assert capsys.readouterr().out == f"ports that serve: {port}, {sentinel_port}\n"
+        finally:
+            process.terminate()
+
+
 def test_a_file_that_is_closed_meanwhile_hides_no_port(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
