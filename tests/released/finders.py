@@ -25,6 +25,7 @@ WITH_BASELINE = {
     "pytest-search": f"{PYTEST} --redis-fault-kinds=expiry,lost_reply --redis-find-bugs-json=report.json",
     "pytest-calls": f"{CALLS} --redis-fault-kinds=concurrent_call,app_crash "
     "--redis-find-bugs-json=report.json",
+    "pytest-rules": f"{PYTEST.replace('suite.py', 'jobs_suite.py')} --redis-find-bugs-json=report.json",
     "pytest-check": f"{PYTEST} --redis-cluster-check-json=report.json",
     "pytest-provider": f"{PYTEST} --redis-check-for=ours.toml --redis-cluster-check-json=report.json",
     "run-search": f"{_RUN} --find-bugs --fault-kinds expiry --faults-json {_SHOP}",
@@ -48,8 +49,9 @@ REPLIES = {
 
 
 RELEASES = {
-    "22644c7f": {*REPORTS, *REPLIES} - {"pytest-calls", "profile-version"},
-    "a760c98e": {*REPORTS, "profile-version"},
+    "22644c7f": {*REPORTS, *REPLIES} - {"pytest-calls", "pytest-rules", "profile-version"},
+    "a760c98e": {*REPORTS, "profile-version"} - {"pytest-rules"},
+    "39c15b2b": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

@@ -147,6 +147,16 @@ RELEASES = {
         "later-forms": Sample(f"{_ONE} {_AOF} --redis-version 6.2", _LATER_FORMS),
         "sentinel": Sample(_WATCHED, _CLASSIC + _SENTINEL + "SAVE"),
     },
+    "39c15b2b": {
+        "moving-slot": Sample(_TWO, _CLASSIC + _STREAMS_AND_FUNCTIONS + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.8", _NEWER + _VECTORS + _MODULES + _ARRAYS),
+        "endpoint-rdb": Sample(
+            "--standalone --replicas 1 --endpoint keep --valkey-version 9.1", _NEWER + "SAVE"
+        ),
+        "hosted": Sample(f"--hosted elasticache@valkey-8.0 {_AOF}", _CLASSIC),
+        "users": Sample(f"{_ONE} --maxmemory 9mb --aclfile users.acl", _USERS),
+        "sentinel": Sample(f"{_WATCHED} --requirepass {PASSWORD}", _CLASSIC + _SENTINEL + "SAVE"),
+    },
 }
 
 

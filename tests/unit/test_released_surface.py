@@ -2,7 +2,8 @@
 
 `released/` has the output of `python -m tests.support.surface` in each of them, less the private machinery
 that was deleted on purpose. `40686fb` called all but the testing API private, so its file lists only the
-import paths of packages that were rearranged since. Later files list the documented testing API.
+import paths of packages that were rearranged since. Later files list the documented testing API;
+that of `39c15b2b` is the same as that of `a760c98e`.
 `released/options/` has the result of `surface.options`.
 """
 
@@ -85,7 +86,7 @@ def test_every_call_is_still_possible():
     assert broken == []
 
 
-@pytest.mark.parametrize("release", ["22644c7f", "a760c98e"])
+@pytest.mark.parametrize("release", ["22644c7f", "a760c98e", "39c15b2b"])
 def test_every_option_is_still_declared(release):
     here = Path(__file__).parent
     now = options(here.parent.parent)
