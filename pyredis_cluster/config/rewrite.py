@@ -54,7 +54,7 @@ def rewritten(
         written = config.name_in_file(name)
         if inherited is None:
             lines = directive.kind.rewritten(written.encode(), value, config.default(name))
-        elif value == inherited.value(name):
+        elif config.value(name) == inherited.value(name):  # a `dir` that has only moved is unchanged
             lines = []
         else:
             lines = directive.kind.rewritten(written.encode(), value, inherited.value(name))
