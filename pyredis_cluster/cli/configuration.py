@@ -19,11 +19,13 @@ def load_config(
     log_warning: Callable[[str], None] | None = None,
     change_directory: ChangeDirectory | None = None,
     opens_log: bool = True,
+    directory: str = "",
 ) -> Config:
     """Load the configuration of a server. `defaults` are lines that files and the command line override.
 
     `change_directory` turns the value of the directive `dir` into an absolute path. By default, that
-    directory has to exist. With `opens_log`, the `logfile` is created if it is missing.
+    directory has to exist. With `opens_log`, the `logfile` is created if it is missing. Relative paths
+    begin at `directory`, by default the working directory.
 
     Raises ConfigFileError and ConfigFileUnreadableError.
     """
@@ -32,7 +34,7 @@ def load_config(
         _read_file,
         sys.stdin.buffer.read if command_line.from_stdin else bytes,
         defaults=defaults,
-        directory=os.getcwd(),
+        directory=directory or os.getcwd(),
         change_directory=change_directory or enter_directory,
         list_files=_list_files,
         check_log_file=_check_log_file if opens_log else None,

@@ -368,3 +368,15 @@ def test_primaries_are_saved_first_and_a_slow_save_shows_progress(laptop, way):
     assert laptop.process.wait() == 1
     assert laptop.up()["ready"]
     assert laptop.ask(0, "GET", "greeting") == "hello"
+
+
+@either_way
+def test_a_node_starts_again_in_a_renamed_directory(laptop, way):
+    laptop.up("--standalone", "--replicas", 1, "--appendonly", "yes", *way)
+    laptop.ask(0, "SET", "greeting", "hello")
+    (laptop.directory / "kept").rename(laptop.directory / "renamed")
+    for action in ("KILL", "START"):
+        laptop.ask(1, "FAULT", "NODE", laptop.port, action)
+    assert laptop.ask(0, "GET", "greeting") == "hello"
+    laptop.stop()
+    assert not (laptop.directory / "kept").exists()

@@ -38,7 +38,6 @@ class UpServer(Server):
         super().__init__(config, loop, **rest)
         self.inherited: Config | None = None
         """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
-        self._mark = config.in_directory(_MARK)
         self._is_marked = os.path.exists(self._mark)
         config.on_change("appendonly", self._aof_switched)
         self.append_only.on_synced.append(self._aof_written)
@@ -84,6 +83,10 @@ class UpServer(Server):
     def is_kept(self) -> bool:
         """Whether a normal shutdown keeps all data. False while the AOF is on, but not complete yet."""
         return not self.append_only.is_enabled or self.append_only.has_all_data
+
+    @property
+    def _mark(self) -> str:
+        return self.config.locate(self.config.in_directory(_MARK))
 
     def _aof_switched(self) -> None:
         if not self.config.flag("appendonly") and _has_aof(self.config):
@@ -140,10 +143,10 @@ def _has_aof(config: Config) -> bool:
     Files without a manifest count too: they cannot be loaded, and the start reports that.
     """
     name = config.text("appendfilename")
-    if os.path.exists(config.in_directory(name)):
+    if os.path.exists(config.locate(config.in_directory(name))):
         return True  # the single AOF file of Redis before version 7
     try:
-        names = os.listdir(config.in_directory(_aof_directory(config)))
+        names = os.listdir(config.locate(config.in_directory(_aof_directory(config))))
     except OSError:
         return False
     # If the first rewrite is interrupted, it leaves only a base file. That does not count as an AOF yet.

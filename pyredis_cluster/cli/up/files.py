@@ -19,12 +19,20 @@ INPUT_FILES = (
 """The directives that name a file which a node reads."""
 
 
+def current_directory() -> str:
+    """The working directory, or the root if that was deleted. A node that restarts has its own `dir`."""
+    try:
+        return os.getcwd()
+    except FileNotFoundError:
+        return os.sep
+
+
 def locate_files(config: Config, config_file: str | None) -> None:
     """Make the paths in `config` absolute.
 
     A file is searched in the `dir` of the configuration, in the current directory, and beside `config_file`.
     """
-    places = [config.text("dir"), os.getcwd()]
+    places = [config.text("dir"), current_directory()]
     if config_file:
         places.append(os.path.dirname(os.path.abspath(config_file)))
     for name in filter(config.text, INPUT_FILES):

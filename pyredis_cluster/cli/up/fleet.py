@@ -31,6 +31,7 @@ from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import StateError
+from pyredis_cluster.server.storage.moving_directory import MovingDirectory
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
@@ -46,6 +47,7 @@ class Fleet(Place[Any]):
     def __init__(self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline) -> None:
         self.options = options
         self._plans = plans
+        self._directory = MovingDirectory(os.path.dirname(plans[0].home))
         self.timeline = timeline
         """The events of the nodes since they became ready."""
         self.random = random.Random()
@@ -157,7 +159,9 @@ class Fleet(Place[Any]):
         async def start_and_keep() -> None:
             await start()
             for node in nodes:
-                await until(partial(node.call, UpNode.is_kept), math.inf, "the AOF is complete")
+                # After a restart, the AOF of a replica may take long, and its primary has the same data.
+                if not (self.is_restart and await node.call(is_replica)):
+                    await until(partial(node.call, UpNode.is_kept), math.inf, "the AOF is complete")
 
         try:
             await StartWatch(StartProgress(self.tell_progress)).wait(start_and_keep(), self._statuses)
@@ -211,7 +215,7 @@ class Fleet(Place[Any]):
         will_save = partial(UpNode.will_save, signal_name=signal_name)
         if any([await node.look(will_save) for node in nodes]):
             complain(saving(signal_name))
-            homes = [plan.home for plan in self._plans]
+            homes = [self._directory.locate(plan.home) for plan in self._plans]
             self._stop_progress = StopProgress(homes, lambda: sum(node.has_ended for node in nodes))
 
     def _end_progress(self) -> None:
@@ -238,6 +242,7 @@ class Fleet(Place[Any]):
                 break
         deployment.end()
         self._end_progress()
+        self._directory.close()
         self._reserved.close()
         if isinstance(deployment, Clustered) and deployment.is_half_founded:
             for plan in self._plans:  # The next start may use other ports.

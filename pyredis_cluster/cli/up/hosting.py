@@ -35,6 +35,7 @@ from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.storage.installation import follow_installation
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.fleet import Fleet
@@ -92,6 +93,7 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
     # This imports the modules that the nodes need. It comes first: if an import fails, there is nothing to
     # clean up yet.
     launch = _processes() if wanted.processes else _here()
+    follow_installation()
     try:
         last = remembered(options.directory)
         dropped: list[str] = []

@@ -7,6 +7,7 @@ run `node.py`.
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import os
 import signal
@@ -70,7 +71,10 @@ def start_background_process(
             "env": {**os.environ, "__PYVENV_LAUNCHER__": sys.executable},
         }
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
-    safe_path = [] if Path(__file__).resolve().parents[3] == Path.cwd() else ["-P"]
+    safe_path = ["-P"]
+    with contextlib.suppress(FileNotFoundError):  # The working directory was deleted.
+        if Path(__file__).resolve().parents[3] == Path.cwd():
+            safe_path = []
     return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **options)
 
 

@@ -20,6 +20,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import StateError
 from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.net.network import Network
+from pyredis_cluster.server.storage.installation import follow_installation
 from pyredis_cluster.server.system_clock import SystemClock
 
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ class LocalFleet(Fleet):
 
     def _node_of(self, plan: NodePlan) -> UpNode:
         node = UpNode(self.options, plan, self.timeline, self._new_server, self._server_clock)
+        node.locate = self._directory.locate
         if not self._is_starting:
             node.speak()
         return node
@@ -83,6 +85,7 @@ class LocalFleet(Fleet):
         self._servers[:] = [*(each for each in self._servers if not each.stopped.is_set()), server]
         self._collections.attend(server)
         preload_soon(server)
+        server.cron.every(1000, lambda now_ms: follow_installation())
         server.state.set_interceptors(self._interceptors)
         if server.state.faults is not None:
             server.state.faults.control = self._requests

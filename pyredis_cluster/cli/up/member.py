@@ -11,12 +11,20 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.up.data import UpServer
 from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
 from pyredis_cluster.cli.up.obstacles import Status, obstacle_of
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, inherited_config, node_config, profile_of
+from pyredis_cluster.cli.up.options import (
+    NodePlan,
+    UpOptions,
+    after_move,
+    inherited_config,
+    node_config,
+    profile_of,
+)
 from pyredis_cluster.cli.up.progress import work_of
 from pyredis_cluster.cli.up.report import NodeReport, report_of
 from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, state_of
+from pyredis_cluster.system import Locate, unmoved
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -42,16 +50,19 @@ class UpNode(LocalNode):
         self._told = timeline
         self._make = make
         self._clock = clock
+        self.locate: Locate = unmoved
+        """Gives the present path of a file of the node."""
         self._lines = Lines()
         self._warnings = RecentWarnings()
 
     def _new_server(self) -> UpServer:
-        config = (sentinel_config if self._plan.is_sentinel else node_config)(self._options, self._plan)
-        log, self._warnings = start_log(config, self._plan, self._lines, self._clock)
+        options, plan = after_move(self._options, self._plan, self.locate)
+        config = (sentinel_config if plan.is_sentinel else node_config)(options, plan)
+        log, self._warnings = start_log(config, plan, self._lines, self._clock)
         wants_aof = config.flag("appendonly")
         server = self._make(config, log)
         if config.config_file and not config.is_sentinel:
-            server.inherited = inherited_config(self._options, self._plan)
+            server.inherited = inherited_config(options, plan)
             for name in {"masterauth", "masteruser"} - config.origins.keys():
                 server.inherited.put(name, config.text(name))  # Each start chooses these anew.
         self._settings = self._settings or {**config.values, "appendonly": wants_aof}

@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.files import INPUT_FILES, locate_files, share_files
+from pyredis_cluster.cli.up.files import INPUT_FILES, current_directory, locate_files, share_files
 from pyredis_cluster.cli.up.login import REPLICAS, login_for, with_acl_file
 from pyredis_cluster.cli.up.own_file import has_only_changes
 from pyredis_cluster.cli.up.shape import MASTER_NAME as MASTER_NAME
@@ -28,6 +28,7 @@ from pyredis_cluster.version import DEFAULT
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.profiles.profile import Profile
+    from pyredis_cluster.system import Locate
 
 HIGHEST_PORT = 65535
 READY_S = 60.0
@@ -162,6 +163,14 @@ class NodePlan:
     def conf_file(self) -> str:
         """The path of the file in which the node keeps its own settings, and outside a cluster its role."""
         return os.path.join(self.home, "sentinel.conf" if self.is_sentinel else "redis.conf")
+
+
+def after_move(options: UpOptions, node: NodePlan, locate: Locate) -> tuple[UpOptions, NodePlan]:
+    """The options and the plan with their present paths, in case the directory was renamed."""
+    return (
+        replace(options, certificates=locate(options.certificates)),
+        replace(node, home=locate(node.home), log_file=locate(node.log_file)),
+    )
 
 
 class RefusedLineError(UpError):
@@ -571,6 +580,7 @@ def _load(
             # Each node has its own directory, so the one that the file names in `dir` need not exist.
             change_directory=os.path.join,
             opens_log=False,
+            directory=current_directory(),
         )
     except ConfigFileError as error:
         raise RefusedLineError(error) from None

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.up.fleet import Fleet
 from pyredis_cluster.cli.up.launch import spawn
+from pyredis_cluster.cli.up.options import after_move
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.node import Launched, ProcessNode
@@ -50,8 +51,9 @@ class ProcessFleet(Fleet):
         if self.is_stopped:
             raise StateError("the nodes are ending")
         process = self._launched.pop(plan.port, None) or spawn(f"{self.options.host}:{plan.port}")
+        options, plan = after_move(self.options, plan, self._directory.locate)
         with contextlib.suppress(OSError):  # If the process has ended, its channel reports that.
-            process.requests.write(pickle.dumps((self.options, plan, not self._is_starting)))
+            process.requests.write(pickle.dumps((options, plan, not self._is_starting)))
             process.requests.flush()
         return process
 

@@ -138,7 +138,8 @@ def sentinel_config(options: UpOptions, node: NodePlan) -> Config:
     """The configuration of one sentinel. Raises UpError."""
     overrides = b"\n".join([*sentinel_lines(options), *fixed_lines(node)])
     try:
-        return load_config(CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True))
+        command_line = CommandLine(config_file=node.conf_file, overrides=overrides, sentinel=True)
+        return load_config(command_line, directory=node.home)
     except ConfigFileError as error:
         raise RefusedLineError(error) from None
 
