@@ -1,6 +1,7 @@
 """Compares saving and loading side by side with a real server: ``python -m benchmarks.persistence``.
 
 Both servers save the same data and load the same file, which the real server made. Their runs alternate.
+Small values are compared by elapsed time, and application data by CPU time.
 """
 
 from __future__ import annotations
@@ -9,15 +10,18 @@ import random
 import re
 import shutil
 import statistics
+import sys
 import tempfile
 import time
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import click
 
+from benchmarks.application_data import KINDS, requests_for
 from benchmarks.contenders import real_named
+from benchmarks.persistence_costs import Costs, send
 from tests.support.dataset import fill
 from tests.support.ports import free_port, release_port
 from tests.support.program import started, wait_until
@@ -28,6 +32,10 @@ _BATCH = 1000
 _LOADED = re.compile(r"DB loaded from disk: ([0-9.]+) seconds")
 _TIMEOUT_S = 300.0
 _GETS_PER_LOOK = 500
+_KIND_BYTES = 20_000_000
+_WITHOUT_LIBLZF = (
+    "import runpy, sys; sys.modules['lzf'] = None; runpy.run_module('pyredis_cluster', run_name='__main__')"
+)
 
 
 def _small_strings(client: RawClient, keys: int) -> None:
@@ -139,13 +147,8 @@ def _percentiles(times: Times) -> str:
     )
 
 
-@click.command()
-@click.option("--baseline", default="redis-7.0", show_default=True, help="The real server.")
-@click.option("--runs", default=3, show_default=True, type=click.IntRange(1), help="Medians count.")
-@click.option("--share", default=1.0, show_default=True, help="Of the keys: less for a quick look.")
-def main(baseline: str, runs: int, share: float) -> None:
-    """Compare saving and loading with a real server, and print the results as Markdown."""
-    real = real_named(baseline)
+def _compare_small_values(real: Program, runs: int, share: float) -> None:
+    baseline = real.name
     programs = (real, our_program())
     rows: list[tuple[str, float, float]] = []
     latencies: list[str] = []
@@ -167,6 +170,49 @@ def main(baseline: str, runs: int, share: float) -> None:
     click.echo("\nGET during BGSAVE, one client:")
     for line in latencies:
         click.echo(f"- {line}")
+
+
+def _compare_application_data(real: Program, runs: int, share: float, kinds: Sequence[str]) -> None:
+    requests = [request for kind in kinds for request in requests_for(kind, int(_KIND_BYTES * share))]
+    without_liblzf = replace(our_program(), argv=(sys.executable, "-c", _WITHOUT_LIBLZF))
+    costs = [Costs(program) for program in (real, our_program(), without_liblzf)]
+    with start_server(real) as writer:
+        send(writer, [*requests, ("SAVE",)])
+        order = costs.copy()
+        for _ in range(runs):
+            for each in order:
+                each.measure(writer.directory / "dump.rdb", requests)
+            order.reverse()
+    click.echo(f"\n{_KIND_BYTES * share / 1e6:g} MB each of {', '.join(kinds)}:\n")
+    click.echo(f"| CPU seconds (ratio) | {real.name} | ours | ours without liblzf |\n|---|---:|---:|---:|")
+    for operation in costs[0].cpu_s:
+        real_s, *ours_s = [statistics.median(each.cpu_s[operation]) for each in costs]
+        cells = " | ".join(f"{each:.2f} ({each / real_s:.1f})" for each in ours_s)
+        click.echo(f"| {operation} | {real_s:.2f} | {cells} |")
+
+
+@click.command()
+@click.option("--baseline", default="redis-7.2", show_default=True, help="The real server.")
+@click.option("--runs", default=3, show_default=True, type=click.IntRange(1), help="Medians count.")
+@click.option("--share", default=1.0, show_default=True, help="Of the keys: less for a quick look.")
+@click.option(
+    "--data",
+    type=click.Choice(["small", "application", *KINDS]),
+    multiple=True,
+    default=["small", "application"],
+    show_default=True,
+    help="Small values, all kinds of application data together, or one kind. May be repeated.",
+)
+def main(baseline: str, runs: int, share: float, data: tuple[str, ...]) -> None:
+    """Compare saving and loading with a real server, and print the results as Markdown."""
+    real = real_named(baseline)
+    for name in data:
+        if name == "small":
+            _compare_small_values(real, runs, share)
+        elif name == "application":
+            _compare_application_data(real, runs, share, list(KINDS))
+        else:
+            _compare_application_data(real, runs, share, [name])
 
 
 if __name__ == "__main__":
