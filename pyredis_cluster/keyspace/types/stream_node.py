@@ -43,8 +43,6 @@ _SMALLEST_INTEGER_BYTES = 2
 _MOST_FIXED_BYTES = 34
 """Maximum listpack overhead of an entry in bytes: its flags, id, field count and element count."""
 
-_UNLIMITED = EncodingLimits(stream_node_max_entries=0, stream_node_max_bytes=0)
-
 
 class StreamNode:
     """Entries in ascending order of their ids, the deleted ones included.
@@ -111,8 +109,19 @@ class StreamNode:
     ) -> Self:
         """A node of these entries; `tombstones` are the indices of deleted ones. O(n)."""
         made = cls(master_id, master_fields)
-        for entry_id, item in entries:
-            made.append(entry_id, item, _UNLIMITED)
+        parts: list[bytes] = []
+        ends: list[int] = []
+        for (ms, seq), item in entries:
+            made.milliseconds.append(ms)
+            made.sequences.append(seq)
+            parts += item
+            ends.append(len(parts))
+            if len(item) != made._width:
+                made._ends = ends
+                made._open_width = -1
+        made._parts = parts
+        made._most_bytes += _most_string_bytes(len(parts), sum(map(len, parts)))
+        made._most_bytes += _MOST_FIXED_BYTES * len(ends)
         for place in tombstones:
             made.tombstones |= 1 << place
         return made

@@ -14,11 +14,15 @@ Source: listpack.c of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
+from struct import Struct
 
 from pyredis_cluster.persistence.rdb.packed import back_length
 from pyredis_cluster.protocol.numbers import integer_or_none
 
-_HEADER_BYTES = 6
+_HEADER = Struct("<IH")
+_END = b"\xff"
+_INTEGER_MAX_BYTES = 20
 _COUNT_UNKNOWN = 0xFFFF
 _WIDTHS = ((2, 0xF1), (3, 0xF2), (4, 0xF3), (8, 0xF4))
 
@@ -28,29 +32,39 @@ def encode_listpack(elements: Iterable[bytes | int]) -> bytes:
 
     Strings that are such integers are stored as integers. O(n).
     """
-    count = 0
-    parts = [b""]
-    for element in elements:
-        body = _encode_integer(element) if isinstance(element, int) else _encode_string(element)
-        parts.append(body)
-        parts.append(back_length(len(body)))
-        count += 1
-    parts.append(b"\xff")
-    size = _HEADER_BYTES + sum(map(len, parts))
-    parts[0] = size.to_bytes(4, "little") + min(count, _COUNT_UNKNOWN).to_bytes(2, "little")
-    return b"".join(parts)
+    entries = [_integer_entry(each) if isinstance(each, int) else _string_entry(each) for each in elements]
+    body = b"".join(entries)
+    size = _HEADER.size + len(body) + len(_END)
+    return _HEADER.pack(size, min(len(entries), _COUNT_UNKNOWN)) + body + _END
 
 
-def _encode_string(element: bytes) -> bytes:
-    number = integer_or_none(element)
-    if number is not None:
-        return _encode_integer(number)
+def _string_entry(element: bytes) -> bytes:
     length = len(element)
+    if length <= _INTEGER_MAX_BYTES:
+        number = integer_or_none(element)
+        if number is not None:
+            return _integer_entry(number)
+    head, tail = _string_frame(length)
+    return head + element + tail
+
+
+@lru_cache(maxsize=4096)
+def _string_frame(length: int) -> tuple[bytes, bytes]:
+    """The bytes before and after a string of this length."""
     if length < 64:
-        return bytes((0x80 | length,)) + element
-    if length < 4096:
-        return (0xE000 | length).to_bytes(2, "big") + element
-    return b"\xf0" + length.to_bytes(4, "little") + element
+        head = bytes((0x80 | length,))
+    elif length < 4096:
+        head = (0xE000 | length).to_bytes(2, "big")
+    else:
+        head = b"\xf0" + length.to_bytes(4, "little")
+    return head, back_length(len(head) + length)
+
+
+@lru_cache(maxsize=4096)
+def _integer_entry(number: int) -> bytes:
+    """The entry for an integer. It is cached, because each stream entry has four, which are mostly small."""
+    body = _encode_integer(number)
+    return body + back_length(len(body))
 
 
 def _encode_integer(number: int) -> bytes:

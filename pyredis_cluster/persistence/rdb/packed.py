@@ -27,6 +27,7 @@ _LISTPACK_HEADER = Struct("<IH")
 _ZIPLIST_HEADER = Struct("<IIH")
 _INTSET_HEADER = Struct("<II")
 _unpack_int64 = Struct("<q").unpack_from
+_pack_two_bytes = Struct("BB").pack
 _END = 0xFF
 _COUNT_UNKNOWN = 0xFFFF
 """The element count in a listpack or ziplist header if the real count does not fit into two bytes."""
@@ -121,7 +122,9 @@ def back_length(body: int) -> bytes:
     """
     if body <= 127:
         return bytes((body,))
-    digits = 2 if body < 16383 else 3 if body < 2097151 else 4 if body < 268435455 else 5
+    if body < 16383:
+        return _pack_two_bytes(body >> 7, body & 127 | 128)
+    digits = 3 if body < 2097151 else 4 if body < 268435455 else 5
     first = body >> 7 * (digits - 1)
     rest = [body >> 7 * digit & 127 | 128 for digit in range(digits - 2, -1, -1)]
     return bytes((first, *rest))

@@ -26,7 +26,7 @@ Source: rdbLoadObject and streamIteratorGetID of Redis 7.2.
 
 from __future__ import annotations
 
-from itertools import chain, zip_longest
+from itertools import zip_longest
 from struct import Struct
 
 from pyredis_cluster.keyspace.types.stream import Stream, StreamConsumer, StreamGroup, StreamNode
@@ -134,6 +134,8 @@ def _node_of(master: StreamId, elements: list[bytes]) -> StreamNode:
     if not 0 <= width <= len(elements) or live < 0 or deleted < 0 or int(elements[place]) != 0:
         raise ValueError("no master entry")
     fields = elements[3:place]
+    fields_without_values = [b""] * (2 * width)
+    fields_without_values[::2] = fields
     master_ms, master_seq = master
     entries: list[tuple[StreamId, Item]] = []
     tombstones: list[int] = []
@@ -148,14 +150,14 @@ def _node_of(master: StreamId, elements: list[bytes]) -> StreamNode:
         begin = place
         place += 3
         if flags & _SAME_FIELDS:
-            values = elements[place : place + width]
-            item = tuple(chain.from_iterable(zip(fields, values, strict=True)))
+            item = fields_without_values.copy()
+            item[1::2] = elements[place : place + width]
             place += width
         else:
             count = int(elements[place])
             if not 0 <= count <= size:
                 raise ValueError("no number of fields")
-            item = tuple(elements[place + 1 : place + 1 + 2 * count])
+            item = elements[place + 1 : place + 1 + 2 * count]
             place += 1 + 2 * count
         if int(elements[place]) != place - begin:
             raise ValueError("another number of elements than the entry says")

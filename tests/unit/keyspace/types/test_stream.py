@@ -148,3 +148,16 @@ def test_replies_of_entries_in_many_nodes() -> None:
     assert stream.reply(stream.spans()) == reply(contents(stream))
     assert stream.entry_reply((3, 0)) == encode([b"3-0", [b"f", b"3"]])
     assert stream.entry_reply((3, 1)) is None
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_node_made_at_once_fills_up_like_one_made_by_appending(seed: int) -> None:
+    rng = random.Random(seed)
+    limits = EncodingLimits()
+    appended = StreamNode((1, 0), (b"f",))
+    for ms in range(1, 30):
+        at_once = StreamNode.of((1, 0), (b"f",), appended.entries())
+        item = random_item(rng)
+        assert at_once.append((ms, 0), item, limits) == appended.append((ms, 0), item, limits)
+        assert list(at_once.entries()) == list(appended.entries())
+        assert at_once.size_bytes == appended.size_bytes
