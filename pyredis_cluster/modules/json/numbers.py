@@ -10,6 +10,8 @@ from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN
 
 _LIMIT: Final = 1 << 64
 _MAX_DIGITS: Final = 20
+_EXACT_DIGITS: Final = 15
+"""A double holds this many digits, and ten to this power, without rounding."""
 _MAX_EXPONENT: Final = 308
 _POWERS: Final = [float(f"1e{exponent}") for exponent in range(_MAX_EXPONENT + 1)]
 
@@ -27,6 +29,8 @@ def read_double(text: str) -> float:
     The digits that fit into 64 bits are rounded to a double, and then scaled by a power of ten. These are two
     roundings, so with more than 15 digits the last one may differ from the result of `float`.
     """
+    if len(text) <= _EXACT_DIGITS and "e" not in text and "E" not in text:
+        return float(text)
     mantissa, _, exponent_text = text.lower().partition("e")
     whole, _, fraction = mantissa.partition(".")
     digits = (whole + fraction).lstrip("-0")

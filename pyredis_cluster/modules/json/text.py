@@ -16,7 +16,8 @@ _decode = json.JSONDecoder(parse_float=read_double, parse_int=read_integer, pars
 _encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
 
 _SURROGATE = re.compile(rb"\\u[dD]")
-_EXPONENT = re.compile(r"e[-+]\d\d")
+_EXPONENT = re.compile(r"e[-+]\d\d+(?:[,\]}]|\Z)")
+"""An exponent and the end of its number. Without the end, many UUIDs would match."""
 _STRING_OR_SCIENTIFIC = re.compile(r'"(?:[^"\\]++|\\.)*+"|(?<![\d.])(\d(?:\.\d+)?)e([-+]\d+)')
 
 

@@ -12,6 +12,7 @@ Source: rdbLoadCheckModuleValue and moduleTypeEncodeId of Redis 7.2.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache
 from struct import Struct
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -35,12 +36,14 @@ _UINT, _DOUBLE, _STRING, _END = map(
 )
 
 
+@lru_cache(maxsize=64)
 def module_name(number: int) -> str:
     """The name in the id `number`."""
     number >>= _VERSION_BITS
     return "".join(_NAME_CHARACTERS[number >> 6 * place & 63] for place in range(8, -1, -1))
 
 
+@lru_cache(maxsize=64)
 def _encode_id(name: str, version: int) -> bytes:
     assert len(name) == 9
     number = 0

@@ -347,10 +347,11 @@ setmetatable(CHARACTERS, {
 -- Whether the text that is being decoded has a backslash, and whether it has two in a row.
 local has_escapes, has_escaped_escapes
 
--- Reads the string with escapes whose opening quote is just before `position`.
-local function read_escaped(text, position)
+-- Reads the string with escapes whose opening quote is just before `position`. The next quote, which may be an
+-- escaped one, is at `quote`.
+local function read_escaped(text, position, quote)
   if not has_escaped_escapes then
-    local stop = find(text, '[^\\]"', position)
+    local stop = find(text, '[^\\]"', quote - 1)
     if not stop then
       return
     end
@@ -389,7 +390,7 @@ local function read_plain(text, position)
   if stop then
     local value = sub(text, position, stop - 1)
     if has_escapes and find(value, '\\', 1, true) then
-      value, stop = read_escaped(text, position)
+      value, stop = read_escaped(text, position, stop)
       return value, stop
     end
     return value, stop + 1
