@@ -99,3 +99,21 @@ def test_damaged_text_and_long_numbers(ports):
             )
             for words in (["JSON.SET", "key", "$", damaged], ["JSON.GET", "key"]):
                 assert notation(ours.ask(*words)) == notation(real.ask(*words)), damaged
+
+
+@pytest.mark.slow
+def test_the_saved_text_follows_every_change():
+    with Server(redis_version="7.4", modules="json") as server, Talk(server.port) as talk:
+        for seed in range(ROUNDS):
+            random = Random(seed)
+            talk.ask("JSON.SET", "key", "$", json.dumps(node(random, 3)))
+            for _ in range(5):
+                words = request(random)
+                talk.ask(*words)
+                payload = server.run("DUMP", "key")
+                if payload is not None:
+                    server.run("RESTORE", "copy", 0, payload, "REPLACE")
+                    restored = server.run("JSON.GET", "copy")
+                    # Parsing may change the last digit of a number, so parse the expected text, too.
+                    server.run("JSON.SET", "copy", "$", server.run("JSON.GET", "key"))
+                    assert restored == server.run("JSON.GET", "copy"), (seed, words)

@@ -23,17 +23,22 @@ class Document(ModuleValue):
     """A tree of nodes. No node is in it twice, or in another document.
 
     Only its methods change it, so that they can keep its size once that has been asked for.
+
+    A document also keeps its text, because making the texts of all documents would take most of the time of a
+    save, which a shutdown waits for. A change to a part drops the text until the next save.
     """
 
-    __slots__ = ("_size", "root")
+    __slots__ = ("_size", "_text", "root")
 
     type_name = b"ReJSON-RL"
     rdb_name = "ReJSON-RL"
     rdb_version = 3
     knows_size = True
 
-    def __init__(self, root: Node) -> None:
+    def __init__(self, root: Node, text: bytes | None = None) -> None:
+        """O(n), unless `text` is given, which must be the text of `root`."""
         self.root = root
+        self._text: bytes | None = text or compact(root)
         self._size: int | None = None
 
     @classmethod
@@ -41,7 +46,8 @@ class Document(ModuleValue):
         """Make a document of RDB data. Raises ValueError."""
         if fields.version not in _TEXT_VERSIONS:
             raise ValueError(f"version {fields.version} of JSON values is not supported")
-        document = cls(parse(fields.string(), allows_rest=True))
+        text = fields.string()
+        document = cls(parse(text, allows_rest=True), text)
         if fields.version == 2 and fields.number():  # The name and the key of a long-gone kind of index.
             fields.string()
             fields.string()
@@ -61,6 +67,7 @@ class Document(ModuleValue):
         if not location:
             if node is not self.root:
                 self.root, self._size = node, None
+                self._text = compact(node)
             return
         parent, last = self.at(location[:-1]), location[-1]
         if isinstance(last, str) and isinstance(parent, dict):
@@ -74,6 +81,7 @@ class Document(ModuleValue):
         """Replace a part of one of the document's arrays with `nodes`, and return that part."""
         frame, removed = self._frame(array), array[part]
         array[part] = nodes
+        self._text = None
         if self._size is not None:
             self._size += frame_size(array) - frame + sum(map(size_of, nodes)) - sum(map(size_of, removed))
         return removed
@@ -83,6 +91,7 @@ class Document(ModuleValue):
 
         As in the real module, the last member takes the place of a removed one. That is O(n), once for all.
         """
+        self._text = None
         frame = self._frame(members)
         names: list[str] = []
         places: dict[str, int] = {}
@@ -139,7 +148,7 @@ class Document(ModuleValue):
         return True
 
     def copy(self) -> Self:
-        return type(self)(copied(self.root))
+        return type(self)(copied(self.root), self._text)
 
     def __len__(self) -> int:
         return 1
@@ -151,7 +160,9 @@ class Document(ModuleValue):
         return self._size
 
     def rdb_fields(self) -> Iterator[Sequence[Field]]:
-        yield [compact(self.root)]
+        if self._text is None:
+            self._text = compact(self.root)
+        yield [self._text]
 
     def aof_commands(self, key: bytes) -> list[list[bytes]]:
         return [[b"JSON.SET", key, b"$", compact(self.root)]]
