@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from pyredis_cluster.diagnosis.outlook import ALL_SLOTS, Outlook
 from pyredis_cluster.diagnosis.survey import Belief, Survey
 from pyredis_cluster.diagnosis.wording import slots_text
 
 
-def gaps(survey: Survey) -> Iterator[str]:
-    """A text for each reason why slots cannot be served. The survey has the nodes that were started."""
+def gaps(survey: Survey, heard: Collection[str]) -> Iterator[str]:
+    """A text for each reason why slots cannot be served.
+
+    The survey has the nodes that were started. `heard` has the ids of the nodes that are connected to them.
+    """
     if survey.viewer is None:
         return
     outlook = Outlook(survey, survey.viewer)
     fix = f"pyredis-cluster cluster fix {survey.viewer.address}"
-    for primary in _absent(survey):
+    for primary in _absent(survey, heard):
         if not primary.slots:
             continue
         replicas = [each for each in outlook.replicas_of(primary) if survey.facts_of(each)]
@@ -30,11 +33,11 @@ def gaps(survey: Survey) -> Iterator[str]:
         yield f"No node owns {slots_text(outlook.unowned)}. `{fix}` finds an owner."
 
 
-def remarks(survey: Survey) -> Iterator[str]:
+def remarks(survey: Survey, heard: Collection[str]) -> Iterator[str]:
     """A text for each thing that is worth knowing, but keeps no slot from being served."""
     if survey.viewer is None:
         return
-    absent = _absent(survey)
+    absent = _absent(survey, heard)
     for node in survey.viewer.beliefs.values():
         if node in absent and not node.slots:
             yield (
@@ -48,12 +51,14 @@ def remarks(survey: Survey) -> Iterator[str]:
         yield f"The migration of {slots} is unfinished. `pyredis-cluster cluster fix` completes it."
 
 
-def _absent(survey: Survey) -> list[Belief]:
-    """The members of the cluster that were not started with the others, and that the viewer does not hear."""
+def _absent(survey: Survey, heard: Collection[str]) -> list[Belief]:
+    """The members of the cluster that were not started with the others, and do not answer."""
     viewer = survey.viewer
     assert viewer is not None
     started = {node.node_id for node in survey.running}
-    return [each for each in viewer.beliefs.values() if each.node_id not in started and viewer.misses(each)]
+    others = [each for each in viewer.beliefs.values() if each.node_id not in started]
+    # Doubts alone would come too late: the first ping may be sent only after half the node timeout.
+    return [each for each in others if each.doubt or each.node_id not in heard]
 
 
 def _name(node: Belief) -> str:

@@ -380,3 +380,34 @@ def test_a_node_starts_again_in_a_renamed_directory(laptop, way):
     assert laptop.ask(0, "GET", "greeting") == "hello"
     laptop.stop()
     assert not (laptop.directory / "kept").exists()
+
+
+def test_a_missing_primary_is_noticed_before_any_ping(laptop):
+    laptop.up("--primaries", 5, "--replicas", 0, "--cluster-node-timeout", 600_000)
+    laptop.stop()
+    laptop.folder(0).rename(laptop.folder(ADDED))  # Under that name, it is not started.
+    assert laptop.up()["problems"][0].startswith(f"Node {laptop.address(0)} owns slots 0-")
+
+
+def test_after_a_first_start_that_was_killed(laptop):
+    laptop.up("--replicas", 0)
+    laptop.stop()
+    (laptop.directory / "kept/cluster.json").rename(laptop.directory / "kept/first-start-is-unfinished")
+    (laptop.folder(2) / "nodes.conf").write_text("")
+    told = laptop.up("--replicas", 0)
+    assert (told["ready"], len(told["nodes"])) == (True, 3)
+
+
+def test_run_with_sentinels_at_a_host_name(tmp_path):
+    options = (
+        "--sentinels",
+        "3",
+        "--bind",
+        "localhost",
+        "--master-name",
+        "shop",
+        "--sentinel-password",
+        "pw",
+    )
+    command = ("sh", "-c", "echo $REDIS_MASTER_NAME $REDIS_SENTINEL_PASSWORD")
+    assert run(OURS, "run", *options, "--", *command, directory=tmp_path) == (0, "shop pw\n")

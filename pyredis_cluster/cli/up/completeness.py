@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.cli.up.member import UpNode
 from pyredis_cluster.cli.up.obstacles import hindered_text
+from pyredis_cluster.deployment.node import driver_of
 from pyredis_cluster.deployment.readiness import are_serving, members_among, states_of
 from pyredis_cluster.deployment.surveying import facts_of_member, troubles
 from pyredis_cluster.diagnosis.gaps import gaps, remarks
@@ -31,11 +32,18 @@ async def completeness_of(nodes: Sequence[Any]) -> Completeness:
     notes: list[str] = []
     if states[0].view:
         survey = Survey([facts for node in members if (facts := await node.look(facts_of_member))])
-        problems += gaps(survey)
-        notes += remarks(survey)
+        heard = {node_id for node in members for node_id in await node.look(_heard_ids) or ()}
+        problems += gaps(survey, heard)
+        notes += remarks(survey, heard)
     if not problems and not are_serving(states):
         problems = await _why_not_serving(members)
     return Completeness(problems, notes)
+
+
+def _heard_ids(node: UpNode) -> list[str]:
+    """The ids of the nodes that have connected to this one over the cluster bus."""
+    known = driver_of(node).core.state.nodes.values()
+    return [each.node_id for each in known if each.inbound_link is not None]
 
 
 async def _why_not_serving(nodes: Sequence[Any]) -> list[str]:

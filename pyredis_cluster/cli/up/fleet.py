@@ -144,7 +144,7 @@ class Fleet(Place[Any]):
     async def _examine(self) -> None:
         nodes = self.deployment.running
         self.reports = [await node.call(UpNode.report) for node in nodes]
-        if self.is_restart:
+        if self.is_kept:
             from pyredis_cluster.cli.up.completeness import completeness_of
 
             self.problems, self.notes = await completeness_of(nodes)

@@ -29,7 +29,7 @@ from pyredis_cluster.cli.up.options import (
     without_refused,
 )
 from pyredis_cluster.cli.up.report import complain, notes_of
-from pyredis_cluster.cli.up.saved_nodes import saved_nodes
+from pyredis_cluster.cli.up.saved_nodes import begin_first_start, end_first_start, saved_nodes
 from pyredis_cluster.cli.up.scratch import scratch_directory
 from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
@@ -72,6 +72,7 @@ class Nodes:
             raise UpError(_explained(failure, self.options, self.directory))
         if not self.fleet.is_stopped:
             remember(self.options.directory, self.to_remember)
+            end_first_start(self.directory)
 
     def stop(self) -> None:
         """Have all nodes end, even those that cannot save their data."""
@@ -111,6 +112,7 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
             require_possible(options, config)
             if last is None:
                 plans, left_out = plan(options, directory), list[str]()
+                begin_first_start(directory, plans, config.text("cluster-config-file"))
             else:
                 require_same_data(last, options, config)
                 ports, left_out = saved_nodes(options, directory, config)

@@ -97,7 +97,8 @@ class UpNode(LocalNode):
         if server.loading.is_active:
             return Status(work=work_of(server), is_loading=True)
         is_serving = are_serving([state_of(self)])
-        return Status(is_serving, work_of(server), obstacle_of(server), self._warnings.recent)
+        warnings = [each for each in self._warnings.recent if not each.startswith("+monitor ")]
+        return Status(is_serving, work_of(server), obstacle_of(server), warnings)
 
     async def start_if_waiting(self) -> None:
         """Start the server unless that was done, as for a sentinel whose servers did not become ready."""

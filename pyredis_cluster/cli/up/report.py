@@ -21,6 +21,7 @@ from pyredis_cluster.cli.up.options import (
 )
 from pyredis_cluster.cluster.bitmap import ranges
 from pyredis_cluster.deployment.environment import Endpoints, url_of
+from pyredis_cluster.diagnosis.wording import some_ranges
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.tls.certificates import certificates_in
 
@@ -96,6 +97,7 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
             f"Node {host}:{port} cannot save its data, so it keeps running. Press Ctrl-C again to stop"
             " without saving.",
             *reasons,
+            "To keep the data, remove the cause, and send the node SHUTDOWN SAVE.",
         ]
     )
 
@@ -243,7 +245,7 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
         if primary.role != PRIMARY:
             continue
         replicas = [name(each) for each in reports if each.primary_port == primary.port]
-        rows.append([name(primary), _slots(primary), ", ".join(replicas) or "–"])
+        rows.append([name(primary), some_ranges(primary.slots), ", ".join(replicas) or "–"])
     primary_ports = {report.port for report in reports if report.role == PRIMARY}
     for report in reports:
         if report.role == REPLICA and report.primary_port not in primary_ports:
@@ -267,10 +269,6 @@ def _table(options: UpOptions, reports: Sequence[NodeReport], *, shows_pids: boo
             *[f"  {each}" for each in sentinels],
         ]
     return lines
-
-
-def _slots(report: NodeReport) -> str:
-    return ", ".join([str(first) if first == last else f"{first}-{last}" for first, last in report.slots])
 
 
 def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
@@ -10,6 +14,8 @@ from pyredis_cluster.cli.up.sentinels import saved_primary
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
+
+_FOUNDING = "first-start-is-unfinished"
 
 
 class SavedNodes(NamedTuple):
@@ -28,12 +34,15 @@ def saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNode
     if options.shape.is_cluster:
         added = _added_ports(options, directory, config.text("cluster-config-file"))
         left_out = deleted
+        advice = ""
     else:
         added = []
+        advice = " It was the primary: restore its folder, or make one with the data files of a replica."
         # Replicas and sentinels get their state from the others. An empty primary would empty its replicas.
         left_out = [port for port in deleted if port == _primary_port(options, directory)]
     notes = [
         f"Node {options.host}:{port} is not started, as its folder in {options.directory} was deleted."
+        + advice
         for port in left_out
     ]
     return SavedNodes([port for port in first_ports if port not in left_out] + added, notes)
@@ -44,7 +53,7 @@ def _added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[in
     ports = [
         int(name)
         for name in os.listdir(directory)
-        if name.isdecimal() and os.path.exists(os.path.join(directory, str(int(name)), nodes_conf))
+        if name.isdecimal() and _is_of_port(Path(directory, name, nodes_conf), name)
     ]
     added = {port for port in ports if 0 < port <= HIGHEST_PORT and port not in options.shape.ports}
     if not added:
@@ -52,6 +61,36 @@ def _added_ports(options: UpOptions, directory: str, nodes_conf: str) -> list[in
     from pyredis_cluster.cli.taken_ports import taken
 
     return sorted(added.difference(taken(options.host, added)))
+
+
+def _is_of_port(nodes_conf: Path, port: str) -> bool:
+    """Whether a node on this port has written the file. A copy of another node's folder must not start."""
+    with contextlib.suppress(OSError):
+        for line in nodes_conf.read_text("latin-1").splitlines():
+            if " myself," in line:
+                return re.search(rf"(:|tls-port=){port}\b", line) is not None
+    return False
+
+
+def begin_first_start(directory: str, plans: Sequence[NodePlan], nodes_conf: str) -> None:
+    """Mark a new directory until `end_first_start`. Raises OSError.
+
+    If it has that mark already, a first start was killed, and only some nodes may know their cluster. All
+    forget it then.
+    """
+    mark = Path(directory, _FOUNDING)
+    files = [Path(node.home, nodes_conf) for node in plans]
+    written = [file.exists() and file.stat().st_size > 0 for file in files]
+    if not any(written):
+        mark.touch()
+    elif mark.exists() and not all(written):
+        for file in files:
+            file.unlink(missing_ok=True)
+
+
+def end_first_start(directory: str) -> None:
+    """Remove the mark of `begin_first_start`, if there is one. Raises OSError."""
+    Path(directory, _FOUNDING).unlink(missing_ok=True)
 
 
 def _primary_port(options: UpOptions, directory: str) -> int:

@@ -6,6 +6,7 @@ file. So nodes that are restarted with the same `--dir` keep their latest roles.
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import random
 import re
@@ -85,6 +86,8 @@ def _apply_options(options: UpOptions, path: str, login: Login) -> None:
     name = wanted.master_name
     if options.own_host:
         _set_line(path, ("sentinel", "announce-ip"), options.own_host)
+    if not _is_ip_address(options.host):
+        _set_line(path, ("sentinel", "resolve-hostnames"), "yes")
     if wanted.sentinel_password is not None:
         _set_line(path, ("requirepass",), _quoted(wanted.sentinel_password))
         _set_line(path, ("user", "default"), "")  # That line has the hash of the previous password.
@@ -97,6 +100,14 @@ def _apply_options(options: UpOptions, path: str, login: Login) -> None:
         _set_line(path, ("sentinel", "down-after-milliseconds", name), str(wanted.down_after_ms))
     _set_line(path, ("sentinel", "auth-user", name), _quoted(login.user))
     _set_line(path, ("sentinel", "auth-pass", name), _quoted(login.password))
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
