@@ -11,25 +11,22 @@ from functools import partial
 from typing import Final
 
 import pytest
-from _pytest.debugging import post_mortem
 
 from pyredis_cluster.finders import frameworks
 from pyredis_cluster.finders.engine import Trial
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
-from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT, Role, package_of
+from pyredis_cluster.finders.project import PROJECT, package_of
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
-from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.search import Request
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
-from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
+from pyredis_cluster.testing.finding.pair_runs import PairRuns
 from pyredis_cluster.testing.finding.time_limit import ended_after
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -45,8 +42,8 @@ class SearchRuns:
         self, attempts: Attempts, items: Mapping[str, pytest.Item], request: Request, allowed: AllowedErrors
     ) -> None:
         self._attempts, self._items, self._allowed = attempts, items, allowed
-        self._choice, self._caches = request.choice, request.caches
-        self._has_debugged = False
+        self._choice = request.choice
+        self._pairs = PairRuns(self._attempt, request.caches)
         self._recovered: set[object] = set()
         """The functions and faults after which a second call has worked."""
 
@@ -56,7 +53,7 @@ class SearchRuns:
         with contextlib.suppress(Exception):  # The tests have shown what the teardown of fixtures raises.
             item.session._setupstate.teardown_exact(item)
         if trial.calls:
-            return self._pair(item, trial)
+            return self._pairs.run(item, trial)
         options = {"finds_lines": True, "is_detailed": True, "is_follow_up": trial.is_follow_up}
         runs: list[Run] = []
         attempt = self._attempt(
@@ -89,37 +86,6 @@ class SearchRuns:
         if injector and injector.own_error:  # pytest has taken it for a failure of the test.
             raise injector.own_error
         return attempt
-
-    def _pair(self, item: pytest.Item, trial: Trial) -> Run:
-        """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
-        keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-        pair, passwords = (
-            PairTracer(trial.calls, self._caches, keeps_stack=keeps_stack),
-            trial.test.run.passwords,
-        )
-
-        @contextlib.contextmanager
-        def watching(*_: object) -> Iterator[None]:
-            with pair.tracing():
-                yield
-            if pair.stopped:
-                (race, stop), self._has_debugged = pair.stopped, True
-                _debug(item.config, quoted(trial.test.run, race_text(race)), stop)
-
-        duration_s = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching)).run.duration_s
-        if pair.own_error is not None:
-            raise pair.own_error
-        injection = Injection(
-            trial.point,
-            None if pair.obstacle and not pair.overlaps else trial.calls[0].requests[0],
-            pair.obstacle,
-        )
-        return Run(
-            injection=injection,
-            duration_s=duration_s,
-            passwords=passwords,
-            overlaps=pair.overlaps,
-        )
 
     @contextlib.contextmanager
     def _watching(
@@ -191,21 +157,6 @@ def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], limit_s: float) ->
         else:
             return None
     return failure
-
-
-def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
-    """Open the debugger in the paused call, at its last frame outside the client."""
-    last = entry = stopped.__traceback__
-    while entry is not None:
-        last = entry if Role.MACHINERY < PROJECT.role_of(entry.tb_frame) < Role.CLIENT else last
-        entry = entry.tb_next
-    assert last is not None
-    assert stopped.__traceback__ is not None
-    last.tb_next = None
-    capture = config.pluginmanager.get_plugin("capturemanager")
-    with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
-        config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
-    post_mortem(stopped.__traceback__)
 
 
 def _is_ours(error: BaseException) -> bool:
