@@ -51,6 +51,7 @@ class Project:
     def __init__(self, root: str = "") -> None:
         self._root = root
         self._files: dict[str, SourceFile] = {}
+        self._ownership: dict[str, bool] = {}
         self._collected: set[str] = set()
         self.test_names: set[str] = set()
         """The names of the test functions that pytest has collected."""
@@ -79,6 +80,12 @@ class Project:
         """The file whose code a frame runs."""
         path = frame.f_code.co_filename
         return self._files.get(path) or self._files.setdefault(path, self._classify(path, package_of(frame)))
+
+    def is_users_file(self, path: str) -> bool:
+        """Whether a source file belongs to the project, and not to Python or an installed package."""
+        if path not in self._ownership:
+            self._ownership[path] = self._classify(path, "").is_users
+        return self._ownership[path]
 
     def role_of(self, frame: FrameType) -> Role:
         """Whose code a frame runs."""
