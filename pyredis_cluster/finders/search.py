@@ -36,8 +36,8 @@ from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wa
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.cases import case_of
-from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.report.survey import survey
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.server import errors as node_errors
 
@@ -97,9 +97,7 @@ class Search(Engine[Case]):
         self._settled: set[object] = set()
         """The variants whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
-        self._comments = IgnoreComments(self.results.wrong_comments)
-        paths = (sent.caller.path for test in tests for sent in test.run.requests)
-        self._comments.rules_at({line for path in paths for line, _ in path})  # to report wrong ones
+        self._comments = survey(tests, request.caches, self.results)
 
     async def complete_plan(self, execute: Execute) -> None:
         """Add the steps that concern calls, which need the normal runs. Await this before `work`."""

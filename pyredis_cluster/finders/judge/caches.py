@@ -2,23 +2,72 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple
+import re
+from collections.abc import Collection, Sequence
+from functools import lru_cache
+from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.protocol.glob import glob_match
 
+_PART: Final = re.compile(r"""(["'`])(?P<quoted>.+?)\1|(?:\\.|\[[^]]*\]|[^\s,])+""")
+_LIST: Final = re.compile(r"""\[\s*(["'].*["'])[\s,]*\]""")
+_DJANGO_VERSION: Final = re.compile(rb"^:\d+:")
+"""Django stores the key `page` as `:1:page`. With a KEY_PREFIX, its keys look like any others."""
+
 
 class Caches(NamedTuple):
-    """`patterns` are those that the user has declared, in the syntax of KEYS."""
+    """Each of the user's `declarations` has one or more patterns in the syntax of KEYS."""
 
-    patterns: Sequence[str] = ()
+    declarations: Sequence[str] = ()
+
+    @property
+    def patterns(self) -> list[str]:
+        """The single patterns, without quotes."""
+        return [pattern for text in self.declarations for pattern in _patterns_in(text)]
+
+    def patterns_matching(self, keys: Collection[bytes]) -> set[str]:
+        """The patterns that declare at least one of these keys."""
+        matching: set[str] = set()
+        for text in self.declarations:
+            for pattern in _patterns_in(text):
+                # The whole text counts, too, because a key may contain commas, spaces and quotes.
+                readings = {pattern, text}
+                if any(_matches(reading, key) for reading in readings for key in keys):
+                    matching.add(pattern)
+        return matching
 
     def declare(self, key: bytes) -> bool:
         """Whether the user has said that a key is a cache."""
-        return any(glob_match(pattern.encode(errors="surrogateescape"), key) for pattern in self.patterns)
+        return bool(self.patterns_matching([key]))
 
     def include(self, key: bytes, state: KeyState | None = None) -> bool:
         """Whether a key is probably a cache. A list with a TTL is more likely a queue."""
         expires = state is not None and state.has_ttl and state.type not in ("list", "stream")
         return expires or b"cache" in key.lower() or self.declare(key)
+
+
+@lru_cache(maxsize=256)
+def _patterns_in(text: str) -> tuple[str, ...]:
+    """Split a declaration at commas and spaces, and remove quotes."""
+    if in_brackets := _LIST.fullmatch(text):
+        text = in_brackets[1]
+    parts = list(_PART.finditer(text))
+    patterns = tuple(part["quoted"] or part[0] for part in parts)
+    if len(parts) == 1 or any(part["quoted"] for part in parts):
+        return patterns
+    if not patterns or _is_one_pattern(patterns):
+        return (text,)
+    return patterns
+
+
+def _is_one_pattern(parts: Sequence[str]) -> bool:
+    """Splitting `tile:*,*` or `top user:*` would declare other keys as caches, and hide their bugs."""
+    if "*" in parts:
+        return True
+    return "*" in parts[-1] and not any("*" in part for part in parts[:-1])
+
+
+def _matches(pattern: str, key: bytes) -> bool:
+    encoded = pattern.encode(errors="surrogateescape")
+    return any(glob_match(encoded, name) for name in {key, _DJANGO_VERSION.sub(b"", key)})

@@ -34,7 +34,7 @@ def case_of(
     def standing(found: tuple[Rule, Match]) -> tuple[bool, bool, bool]:
         rule, match = found
         lines = [x.line for x in (match.place, match.call_site, match.later_site) if x] or [step.site]
-        is_ignored = rule.name in comments.rules_at(lines)
+        is_ignored = comments.ignore(rule.name, lines)
         is_error = rule.level is Level.ERROR and match.is_proven
         return is_ignored, known.is_listed(baseline, step, evidence, rule, match), not is_error
 

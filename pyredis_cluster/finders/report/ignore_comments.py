@@ -1,71 +1,145 @@
-"""Reads the comments with which users turn a rule off for one statement."""
+"""Reads the comments with which users turn a rule off for a statement, a function or a class."""
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import difflib
+import io
 import re
 import sys
 import tokenize
-from collections.abc import Iterable
+import warnings
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from pyredis_cluster.finders.judge.rules import RULES
 from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.finders.report.results import Results
 
 COMMENT: Final = "# pyredis-cluster: ignore[{}]"
-_PATTERN: Final = re.compile(r"#\s*pyredis[-_]cluster\s*:\s*ignore\s*(?:\[([^]]*)\])?", re.I)
+_PATTERN: Final = re.compile(
+    r"""
+    \bpyredis(?:[-_ ]cluster)?
+    (?: \s*:\s* (?:ignore|disable|noqa)\b | \s+ ignore (?=\[) )
+    [\s:=]*
+    (?: [\[(] (?P<enclosed>[^])\#]*) | (?P<bare>\w[\w-]* (?:\s*,\s*[\w-]+)*) )?
+    """,
+    re.IGNORECASE | re.VERBOSE,
+)
+
+
+class _Comment(NamedTuple):
+    """One rule of the comment at `line`, such as `shop.py:31`. `scope` has the line numbers that it covers."""
+
+    line: str
+    rule: str
+    scope: range
 
 
 class IgnoreComments:
-    """A comment applies to the statement that it is in or follows. On its own line, to the next one."""
+    """A comment applies to the statement that it is in or follows. On its own line, to the next one.
 
-    def __init__(self, problems: set[str]) -> None:
-        """A message for each wrong comment is added to `problems`."""
-        self._problems = problems
-        self._files: dict[str, dict[int, set[str]]] = {}
+    If that statement is a `def`, a `class` or a decorator, the comment applies to the whole definition.
+    """
 
-    def rules_at(self, lines: Iterable[str]) -> set[str]:
-        """The rules that are ignored at any of these lines, such as `shop.py:31`."""
-        rules: set[str] = set()
-        for name, _, number in (line.rpartition(":") for line in lines):
-            if name not in self._files:
-                self._files[name] = self._read(name)
-            rules.update(self._files[name].get(int(number), ()) if number.isdecimal() else ())
-        return rules
+    def __init__(self, results: Results) -> None:
+        """The comments that are read, used or wrong are noted in `results`."""
+        self._results = results
+        self._files: dict[str, list[_Comment]] = {}
 
-    def _read(self, name: str) -> dict[int, set[str]]:
-        by_line: dict[int, set[str]] = {}
-        rules: set[str] = set()
-        first = 1
-        for token in _tokens_of(name):
-            if token.type == tokenize.COMMENT and (found := _PATTERN.search(token.string)):
-                rules |= self._checked(found[1] or "", f"{name}:{token.start[0]}")
-            elif token.type == tokenize.NEWLINE:
-                by_line |= dict.fromkeys(range(first, token.start[0] + 1), rules)
-                rules, first = set(), token.start[0] + 1
-        return by_line
+    def read_files_of(self, lines: Iterable[str]) -> None:
+        """Read the files of these lines, so that their comments are checked even without a finding."""
+        for line in lines:
+            self._comments_at(line)
 
-    def _checked(self, text: str, line: str) -> set[str]:
-        names = set(text.lower().replace("-", "_").replace(",", " ").split())
+    def ignore(self, rule: str, lines: Iterable[str]) -> bool:
+        """Whether a comment ignores a rule at any of these lines. That comment then counts as used."""
+        comments = [each for line in lines for each in self._comments_at(line) if each.rule == rule]
+        self._results.used_comments.update((each.line, rule) for each in comments)
+        return bool(comments)
+
+    def _comments_at(self, line: str) -> list[_Comment]:
+        name, _, number = line.rpartition(":")
+        if not number.isdecimal():
+            return []
+        if name not in self._files:
+            self._files[name] = list(self._read(name))
+        return [each for each in self._files[name] if int(number) in each.scope]
+
+    def _read(self, name: str) -> Iterator[_Comment]:
+        source = _source_of(name)
+        if not _PATTERN.search(source):
+            return
+        try:
+            comments = list(_comments_in(source))
+        except (ValueError, SyntaxError, tokenize.TokenError):
+            return
+        for token, scope in comments:
+            line = f"{name}:{token.start[0]}"
+            for found in _PATTERN.finditer(token.string):
+                for rule in self._rules_in(found["enclosed"] or found["bare"] or "", line):
+                    self._results.comments.add((line, rule))
+                    yield _Comment(line, rule, scope)
+
+    def _rules_in(self, text: str, line: str) -> set[str]:
+        problems = self._results.wrong_comments
+        names = set(re.findall(r"\w+", text.lower().replace("-", "_")))
         if not names:
-            self._problems.add(f"{line}: the comment must name a rule, as in `{COMMENT.format('lost_ttl')}`.")
+            problems.add(f"{line}: the comment must name a rule, as in `{COMMENT.format('lost_ttl')}`.")
         for name in names.difference(RULES):
-            hint = "".join(f" Did you mean {each}?" for each in difflib.get_close_matches(name, RULES, 1))
-            self._problems.add(f"{line}: the bug search has no rule {name!r} to ignore.{hint}")
-        return names
+            problem = f"{line}: the bug search has no rule {name!r} to ignore."
+            if similar := difflib.get_close_matches(name, RULES, 1):
+                problem += f" Did you mean {similar[0]}?"
+            problems.add(problem)
+        return names.intersection(RULES)
 
 
-def _tokens_of(name: str) -> list[tokenize.TokenInfo]:
-    """The tokens of a source file that mentions us."""
+def _comments_in(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
+    """Yield each comment with the line numbers that it covers. Raises the errors of `ast` and `tokenize`."""
+    definitions = _definitions_in(source)
+    waiting: list[tokenize.TokenInfo] = []
+    first_line = 1
+    for token in tokenize.generate_tokens(io.StringIO(source).readline):
+        if token.type == tokenize.COMMENT:
+            waiting.append(token)
+        elif token.type in (tokenize.NEWLINE, tokenize.ENDMARKER):
+            statement = range(first_line, token.start[0] + 1)
+            for comment in waiting:
+                yield comment, _scope_of(comment, statement, definitions)
+            waiting = []
+            first_line = statement.stop
+
+
+def _scope_of(comment: tokenize.TokenInfo, statement: range, definitions: dict[int, ast.stmt]) -> range:
+    header_line = next((number for number in statement if number in definitions), None)
+    if header_line is None:
+        return statement
+    definition = definitions[header_line]
+    line, column = comment.start
+    if line < header_line and column > definition.col_offset:
+        return statement  # The comment ends the previous block, and is not meant for this one.
+    return range(statement.start, (definition.end_lineno or header_line) + 1)
+
+
+def _definitions_in(source: str) -> dict[int, ast.stmt]:
+    """The functions and classes, by the line numbers of their keywords and decorators."""
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # A project may treat an invalid escape sequence as an error.
+        tree = ast.parse(source)
+    definitions: dict[int, ast.stmt] = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+            definitions[node.lineno] = node
+            for decorator in node.decorator_list:
+                definitions[decorator.lineno] = node
+    return definitions
+
+
+def _source_of(name: str) -> str:
+    """The text of a source file; empty if it cannot be read."""
     for folder in (PROJECT.root, *sys.path):
-        with contextlib.suppress(OSError, ValueError, SyntaxError, tokenize.TokenError):
-            with tokenize.open(Path(folder, name)) as file:
-                lines = file.readlines()
-            return (
-                list(tokenize.generate_tokens(iter(lines).__next__))
-                if any(map(_PATTERN.search, lines))
-                else []
-            )
-    return []
+        with contextlib.suppress(OSError, ValueError, SyntaxError), tokenize.open(Path(folder, name)) as file:
+            return file.read()
+    return ""

@@ -104,7 +104,14 @@ class Results(Tally):
     cases: list[Case] = field(default_factory=list)
     unrepeatable: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
+    functions: set[str] = field(default_factory=set)
+    """The functions of the application that have sent requests."""
     wrong_comments: set[str] = field(default_factory=set)
+    comments: set[tuple[str, str]] = field(default_factory=set)
+    """The line and rule of each ignore comment. One is unused only if no xdist worker has used it."""
+    used_comments: set[tuple[str, str]] = field(default_factory=set)
+    cache_patterns: set[str] = field(default_factory=set)
+    used_cache_patterns: set[str] = field(default_factory=set)
 
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""

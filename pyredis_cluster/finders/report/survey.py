@@ -1,0 +1,30 @@
+"""Notes what a search could check, so that the report can tell what it has missed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.plan.order import application_requests
+from pyredis_cluster.finders.plan.steps import Test
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
+from pyredis_cluster.finders.report.results import Results
+
+
+def survey(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreComments:
+    """Add the functions, cache patterns and ignore comments to `results`. Returns the comments."""
+    keys: set[bytes] = set()
+    lines: set[str] = set()
+    for test in tests:
+        for sent in application_requests(test.run):
+            if sent.caller.function and not sent.caller.is_own:
+                results.functions.add(sent.caller.function)
+        for sent in test.run.requests:
+            keys.update(sent.keys)
+            lines.add(sent.caller.origin)
+            lines.update(line for line, _ in sent.caller.path)
+    results.cache_patterns.update(caches.patterns)
+    results.used_cache_patterns.update(caches.patterns_matching(keys))
+    comments = IgnoreComments(results)
+    comments.read_files_of(lines)
+    return comments
