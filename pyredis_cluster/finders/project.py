@@ -8,9 +8,9 @@ import re
 import site
 import sys
 import sysconfig
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from enum import IntEnum
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from types import FrameType
 from typing import Final, NamedTuple
@@ -73,8 +73,9 @@ class Project:
 
     def add_test_file(self, path: str) -> None:
         """Note a file from which pytest collects tests."""
-        self._collected.add(path)
-        self._files.pop(path, None)
+        if path not in self._collected:
+            self._collected.update(_spellings_of(path))
+            self._files.clear()  # It may have been classified under the name of any link to it.
 
     def file_of(self, frame: FrameType) -> SourceFile:
         """The file whose code a frame runs."""
@@ -104,27 +105,32 @@ class Project:
         return f"{self.file_of(frame).name}:{number or frame.f_lineno}"
 
     def _classify(self, path: str, package: str) -> SourceFile:
-        name, is_users = self._name_of(path), not path.startswith(_library_folders())
-        if package in _RUNNERS or not (is_users or path.startswith(_package_folders())):
+        spellings = _spellings_of(path)
+        name = self._name_of(spellings)
+        is_users = not any(each.startswith(_library_folders()) for each in spellings)
+        is_installed = any(each.startswith(_package_folders()) for each in spellings)
+        if package in _RUNNERS or not (is_users or is_installed):
             return SourceFile(name, Role.MACHINERY, False)
         if package in CLIENT_LIBRARIES:
             return SourceFile(name, Role.CLIENT, False)
         if os.path.basename(path) == "conftest.py":
             return SourceFile(name, Role.TEST, is_users)
-        is_in_tests = path in self._collected or (is_users and self._is_named_like_tests(name))
-        return SourceFile(name, Role.HELPER if is_in_tests else Role.APPLICATION, is_users)
+        if self._collected.intersection(spellings) or (is_users and self._is_named_like_tests(name)):
+            return SourceFile(name, Role.HELPER, is_users)
+        return SourceFile(name, Role.APPLICATION, is_users)
 
     def _is_named_like_tests(self, name: str) -> bool:
         parts = name.split(os.sep)[-2:]
         return parts[0] in _TEST_FOLDERS or (not self._root and bool(_is_test_name(parts[-1])))
 
-    def _name_of(self, path: str) -> str:
+    def _name_of(self, spellings: tuple[str, ...]) -> str:
         """The path of a source file from the root, or else from the directory that it is imported from."""
-        path = os.path.normpath(path)
-        for folder in (*_package_folders(), self.root, *filter(os.path.isabs, sys.path)):
-            if path.startswith(prefix := os.path.join(os.path.normpath(folder), "")):
-                return path.removeprefix(prefix)
-        return path
+        import_folders = filter(os.path.isabs, sys.path)
+        for prefix in (*_package_folders(), *_prefixes_of([self.root, *import_folders])):
+            for path in spellings:
+                if path.startswith(prefix):
+                    return path.removeprefix(prefix)
+        return spellings[0]
 
 
 class Place(NamedTuple):
@@ -148,18 +154,35 @@ def _qualified_name(frame: FrameType) -> str:
     return frame.f_code.co_qualname.split(".<locals>.<")[0]  # Comprehensions and lambdas are part of it.
 
 
+@lru_cache(maxsize=1024)
+def _spellings_of(path: str) -> tuple[str, ...]:
+    """A path as it is given, and with its links resolved.
+
+    Both count: Homebrew links to the folder of Python, and Nix and uv can fill a folder with links to files.
+    """
+    given = os.path.normpath(path)
+    if not os.path.isabs(path):  # such as `<string>`
+        return (given,)
+    return given, os.path.realpath(path)
+
+
+def _prefixes_of(folders: Iterable[str]) -> tuple[str, ...]:
+    """The texts with which the paths of files in these folders can begin."""
+    return tuple(os.path.join(spelling, "") for folder in folders for spelling in _spellings_of(folder))
+
+
 @cache
 def _package_folders() -> tuple[str, ...]:
     # On Windows, `getsitepackages` also names the folder of the environment, which may be the project's.
     folders = [each for each in (*site.getsitepackages(), site.getusersitepackages()) if each != sys.prefix]
-    return tuple(os.path.join(folder, "") for folder in folders)
+    return _prefixes_of(folders)
 
 
 @cache
 def _library_folders() -> tuple[str, ...]:
     paths = sysconfig.get_paths()
     folders = (paths["stdlib"], paths["scripts"], *pyredis_cluster.__path__)
-    return "<", *_package_folders(), *(os.path.join(folder, "") for folder in folders)
+    return "<", *_package_folders(), *_prefixes_of(folders)
 
 
 PROJECT: Final = Project()

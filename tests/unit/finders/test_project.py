@@ -1,0 +1,48 @@
+"""Links do not change the name or the role of a source file."""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+
+import pytest
+
+from pyredis_cluster.finders import project
+from pyredis_cluster.finders.project import Project, Role
+
+pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="links need a privilege")
+
+BOTH_WAYS = pytest.mark.parametrize(("configured", "imported"), [("link", "real"), ("real", "link")])
+
+
+def frame_in(path):
+    return eval(compile("sys._getframe()", str(path), "eval"), {"sys": sys, "__name__": "some"})
+
+
+@pytest.fixture(autouse=True)
+def _linked_folder(tmp_path):
+    (tmp_path / "real").mkdir()
+    (tmp_path / "link").symlink_to(tmp_path / "real")
+
+
+@BOTH_WAYS
+def test_a_linked_standard_library(tmp_path, monkeypatch, configured, imported):
+    paths = sysconfig.get_paths() | {"stdlib": str(tmp_path / configured)}
+    monkeypatch.setattr(sysconfig, "get_paths", lambda: paths)
+    monkeypatch.setattr(project, "_library_folders", project._library_folders.__wrapped__)
+    assert Project().role_of(frame_in(tmp_path / imported / "threading.py")) is Role.MACHINERY
+
+
+@BOTH_WAYS
+def test_a_linked_project(tmp_path, configured, imported):
+    linked = Project(str(tmp_path / configured))
+    frame = frame_in(tmp_path / imported / "checks.py")
+    assert linked.file_of(frame) == ("checks.py", Role.APPLICATION, True)
+    linked.add_test_file(str(tmp_path / configured / "checks.py"))
+    assert linked.role_of(frame) is Role.HELPER
+
+
+def test_a_link_to_a_file_elsewhere_keeps_its_name(tmp_path):
+    path = tmp_path / "real" / "app.py"
+    path.symlink_to(tmp_path / "stored.py")
+    assert Project(str(path.parent)).file_of(frame_in(path)).name == "app.py"
