@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
@@ -24,6 +25,7 @@ from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict, without_varying
 from pyredis_cluster.finders.record.last_error import classes_in, last_error, last_exception
 from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.report.progress_lines import ProgressLines
 from pyredis_cluster.finders.values import ErrorReply
 from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.errors import CommandError
@@ -118,16 +120,24 @@ class Runner:
     ) -> None:
         """Await `work` for each job, with its own nodes and a function that counts one of `count` points."""
         async with copies_of(suite, min(self.jobs, count) - 1) as copies:
-            with click.progressbar(length=count, label="Faults", show_pos=True, file=sys.stderr) as bar:
-                tasks = [
-                    asyncio.ensure_future(work(each, partial(bar.update, 1))) for each in (suite, *copies)
-                ]
+            with _progress(count) as advance:
+                tasks = [asyncio.ensure_future(work(each, advance)) for each in (suite, *copies)]
                 try:
                     await asyncio.gather(*tasks)
                 finally:
                     for task in tasks:
                         task.cancel()
                     await asyncio.wait(tasks)
+
+
+@contextlib.contextmanager
+def _progress(count: int) -> Iterator[Callable[[], object]]:
+    """Yield a function that counts one of `count` points, in a bar or, without a terminal, in lines."""
+    if not sys.stderr.isatty():
+        yield ProgressLines(count, partial(click.echo, err=True)).advance
+        return
+    with click.progressbar(length=count, label="Faults", show_pos=True, file=sys.stderr) as bar:
+        yield partial(bar.update, 1)
 
 
 class Output:

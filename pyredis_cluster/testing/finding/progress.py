@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
+
+from pyredis_cluster.finders.report.progress_lines import ProgressLines
 
 
 class Progress:
-    """A counter at the cursor, which leaves no trace. It shows only if the output is a terminal."""
+    """In a terminal, a counter at the cursor, which leaves no trace. Elsewhere, a line now and then."""
 
     def __init__(self, config: pytest.Config, total: int) -> None:
-        terminal = config.pluginmanager.get_plugin("terminalreporter")
-        self._file = terminal._tw._file if terminal is not None and terminal.isatty else None
-        self._total, self._done, self._width = total, 0, 0
+        self._terminal = config.pluginmanager.get_plugin("terminalreporter")
+        self._worker = getattr(config, "workerinput", {}).get("workerid")
+        self._file = None
+        if self._terminal is not None and self._terminal.isatty:
+            self._file = self._terminal._tw._file
+        self._lines = ProgressLines(total, self._write_line)
+        self._total = total
+        self._done = 0
+        self._width = 0
 
     def __enter__(self) -> Progress:
         return self
@@ -21,8 +31,21 @@ class Progress:
 
     def advance(self) -> None:
         """Count one more run."""
+        if self._file is None:
+            self._lines.advance()
+            return
         self._done += 1
         self._show(f" {min(self._done, self._total)}/{self._total}")
+
+    def _write_line(self, line: str) -> None:
+        if self._worker is not None:
+            # xdist discards the standard output of its workers.
+            sys.stderr.write(f"[{self._worker}] {line}\n")
+            sys.stderr.flush()
+        elif self._terminal is not None:
+            if self._terminal._tw.width_of_current_line:
+                self._terminal.write("\n")
+            self._terminal.write(f"{line}\n", flush=True)
 
     def _show(self, text: str) -> None:
         self._width = len(text)
