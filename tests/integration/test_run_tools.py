@@ -108,7 +108,7 @@ sys.exit(0 if n == ':1' else time.strftime(f"%Y-%m-%dT%H:%M:%S.123Z b is {n}"))
     code, text = run_with(tmp_path, program, *options)
     assert (code, text.splitlines()[-1]) == (
         0,
-        "0 errors and 0 warnings; 1 more in the baseline. 2 of 2 points tried.",
+        "0 errors and 0 warnings; 1 more in the baseline. 2 of 2 points tried. Finished in time.",
     )
     assert run_with(tmp_path, "ask('RPUSH jobs 1')" + program, *options)[0] == 1
 

@@ -31,7 +31,7 @@ _PATTERN: Final = re.compile(
 
 
 class _Comment(NamedTuple):
-    """One rule of the comment at `line`, such as `shop.py:31`. `scope` has the line numbers that it covers."""
+    """One rule of the comment at `line`, such as `shop.py:31`. It covers the line numbers in `scope`."""
 
     line: str
     rule: str

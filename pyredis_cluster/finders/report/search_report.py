@@ -18,10 +18,12 @@ from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.ignore_comments import COMMENT
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.finders.report.unchecked import Functions, full_listing, is_out_of_time, short_listing
 from pyredis_cluster.printable import printable
 
 _MOST_LINES: Final = 6
 _MOST_LISTED: Final = 8
+_MOST_LEFT_OUT: Final = 3
 _WIDTH: Final = 200
 _NO_POINT: Final = "No fault was tried, because the options have left no injection point."
 _NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
@@ -54,6 +56,7 @@ class Report:
     ) -> None:
         self._results, self._replay, self._for_run, self._is_verbose = results, replay, for_run, is_verbose
         self._strict_option = strict_option
+        self._listing_option = "--faults-json" if for_run else "-v"
         cases = [case for case in results.cases if not (case.is_void or case.is_ignored)]
         self._ignored = _grouped(case for case in results.cases if case.is_ignored)
         self._dismissed = [case for case in cases if case.level == Level.DISMISSED.value]
@@ -96,7 +99,7 @@ class Report:
         lines = [
             f"{word} {case.rule} at {case.site}; replay: {self._replay(case)}" for word, case in unlisted
         ]
-        ending = [*self._notes(), *self._hints(), self._summary(), *self._closing]
+        ending = [*self._notes(), *self._hints(), *self._closing, self._summary()]
         blocks = [
             *map(self._block, self._findings),
             *self._results.errors,
@@ -162,18 +165,18 @@ class Report:
         # Of the kinds that could not apply, only those matter that other servers would allow.
         chosen = [kind for kind in results.chosen if not results.points or kind not in _OF_REQUESTS]
         yield from notes_on(chosen, results.possible, for_run=self._for_run)
-        yield from (f"{count} not reached, because {why}." for why, count in results.not_reached.items())
-        yield from self._unchecked()
+        if self._is_verbose:
+            yield from full_listing(results)
+        else:
+            yield from short_listing(results, self._listing_option)
         if counts := Counter(case.rule for case in self._dismissed).most_common():
-            listing = (
-                "" if self._is_verbose else f" ({'--faults-json' if self._for_run else '-v'} lists them)"
-            )
+            listing = "" if self._is_verbose else f" ({self._listing_option} lists them)"
             yield f"Dismissed as expected{listing}: {', '.join(f'{count} {rule}' for rule, count in counts)}."
 
     def _hints(self) -> Iterator[str]:
         """How to accept a finding, and why warnings fail the run."""
         prefix, failing = "--" if self._for_run else "--redis-", [x for x, *_ in self._findings if x.fails]
-        yield from sorted(self._results.wrong_comments)
+        yield from self._some(self._without_effect())
         for case, *_ in self._findings[:1]:
             if case.function:
                 yield f"To accept a finding, add `{COMMENT.format(case.rule)}` to the reported line."
@@ -188,25 +191,57 @@ class Report:
                 f" To fail only on errors, pass {prefix}fail-on=error."
             )
 
-    def _unchecked(self) -> Iterator[str]:
-        groups: dict[tuple[str, str], list[tuple[str, str]]] = {}
-        for function, kind, reason, advice in self._results.unchecked:
-            groups.setdefault((reason, advice), []).append((function, kind))
-        for (reason, advice), missed in groups.items():
-            functions, kinds = (sorted(set(each)) for each in zip(*missed, strict=True))
-            yield f"Not checked with {', '.join(kinds)} ({reason}):"
-            yield f"  {', '.join(self._some(functions))}"
-            yield f"  {advice}"
+    def _without_effect(self) -> list[str]:
+        """A message for each ignore comment and cache pattern that is wrong or was not used."""
+        results = self._results
+        messages = sorted(results.wrong_comments)
+        if not results.chosen:  # The replay of one point says nothing about the rest of the suite.
+            return messages
+        for pattern in sorted(results.cache_patterns - results.used_cache_patterns):
+            messages.append(
+                f"The cache pattern `{pattern}` matches no key in this run."
+                " It must match the whole key, including any prefix."
+            )
+        for line, rule in sorted(results.comments - results.used_comments):
+            messages.append(
+                f"{line}: the ignore comment has no effect, because this run found no {rule} there."
+            )
+        return messages
 
     def _summary(self) -> str:
-        results, levels = self._results, Counter(case.level for case, *_ in self._findings)
-        found = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
-        known = f"; {len(self._known)} more in the baseline" if self._known else ""
-        known += f"; {len(self._ignored)} ignored by comments" if self._ignored else ""
-        tests = f" in {counted(results.tests, 'test')}" * (not self._for_run)
-        left_out = ", ".join(f"{count} {why}" for why, count in results.left_out.items())
-        tried = f"{results.tried} of {counted(results.points, 'point')} tried{tests}"
-        return f"{found}{known}. {tried}{f'; left out: {left_out}' if left_out else ''}."
+        results = self._results
+        sentences = [self._findings_text(), self._points_text()]
+        if results.functions:
+            sentences.append(str(Functions.of(results)))
+        if is_out_of_time(results):
+            sentences.append("The time ran out")
+        elif results.is_interrupted:
+            sentences.append("The search was interrupted")
+        elif results.tried and not results.errors:
+            sentences.append("Finished in time")
+        return ". ".join(sentences) + "."
+
+    def _findings_text(self) -> str:
+        levels = Counter(case.level for case, *_ in self._findings)
+        text = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
+        if self._known:
+            text += f"; {len(self._known)} more in the baseline"
+        if self._ignored:
+            text += f"; {len(self._ignored)} ignored by comments"
+        return text
+
+    def _points_text(self) -> str:
+        results = self._results
+        text = f"{results.tried} of {counted(results.points, 'point')} tried"
+        if not self._for_run:
+            text += f" in {counted(results.tests, 'test')}"
+        if not results.left_out:
+            return text
+        shown = results.left_out.most_common(None if self._is_verbose else _MOST_LEFT_OUT)
+        reasons = [f"{count} {reason}" for reason, count in shown]
+        if rest := results.left_out.total() - sum(count for _, count in shown):
+            reasons.append(f"{rest} for other reasons")
+        return f"{text}; left out: {', '.join(reasons)}"
 
     def _as_json(self) -> dict[str, Any]:
         results = self._results
@@ -218,6 +253,9 @@ class Report:
             "failed": [case.point for cases in self._findings for case in cases],
             **{name: getattr(results, name) for name in (*copied, "errors", "unrepeatable")},
             "unchecked": [dict(zip(_OF_UNCHECKED, each, strict=True)) for each in results.unchecked],
+            "functions": Functions.of(results)._asdict(),
+            "out_of_time": is_out_of_time(results),
+            "without_effect": self._without_effect(),
             "not_applicable": [
                 kind for kind in dict.fromkeys(results.chosen) if kind not in results.possible
             ],

@@ -392,7 +392,7 @@ def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeyp
         "KeyError: 'bug'",
         "* at the injection point late_reply:incrby:1.",
     ]
-    report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error."])
+    report["result"].stdout.fnmatch_lines([*lines, "* left out: 1 after the error.*"])
     assert ("update the baseline again" in str(report["result"].stdout)) == bool(options)
 
 

@@ -204,9 +204,8 @@ def test_a_pair_that_needs_one_thread_is_counted_and_a_marker_exempts(search):
     assert (report["findings"], report["points"], sum(report["not_reached"].values())) == ([], 1, 1)
     assert {each["function"] for each in report["unchecked"]} == {"app.py::read", "app.py::write"}
     lines = [
-        "Not checked with concurrent_call (* marker *):",
-        "  app.py::read, app.py::write",
-        "  Check them *",
+        "Not checked (-v lists *):",
+        "  * marker *: concurrent_call in app.py::read, app.py::write",
     ]
     report["result"].stdout.fnmatch_lines(lines)
 

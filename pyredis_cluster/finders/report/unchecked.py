@@ -1,0 +1,159 @@
+"""Tells which functions a search has checked, and why it has missed the others."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
+from pyredis_cluster.finders.report.results import Results
+
+_MOST_REASONS: Final = 6
+_MOST_KINDS: Final = 2
+_REASON_WIDTH: Final = 120
+_NAMES_WIDTH: Final = 60
+_PAIR: Final = re.compile(r"(.+::\S+) with (.+::\S+)")
+_ADDRESS_OR_NAME: Final = re.compile(r"\S*[\d./\\`]\S*")
+
+
+class Functions(NamedTuple):
+    """The application's functions that have sent requests. Each is in one of these lists."""
+
+    checked: list[str]
+    partly_checked: list[str]
+    not_checked: list[str]
+
+    @classmethod
+    def of(cls, results: Results) -> Functions:
+        """A function is partly checked if it has met a fault, but has missed a kind or a pair."""
+        tried = results.functions & {function for function, _ in results.checked}
+        missed: set[str] = set()
+        for name, *_ in results.unchecked:
+            if pair := _PAIR.fullmatch(name):
+                missed.update(pair.groups())
+            else:
+                missed.add(name)
+        return cls(sorted(tried - missed), sorted(tried & missed), sorted(results.functions - tried))
+
+    def __str__(self) -> str:
+        tried = len(self.checked) + len(self.partly_checked)
+        text = f"{tried} of {counted(tried + len(self.not_checked), 'function')} checked"
+        if self.partly_checked:
+            return f"{text}, {len(self.partly_checked)} of them only partly"
+        return text
+
+
+@dataclass
+class _Gap:
+    """The functions and pairs that have missed some kinds of faults for one reason."""
+
+    reason: str
+    advice: str
+    names: set[str] = field(default_factory=set)
+    kinds: set[str] = field(default_factory=set)
+
+
+def is_out_of_time(results: Results) -> bool:
+    """Whether the search's time limit has cost injection points, or the runs that would have found some."""
+    if OUT_OF_TIME.reason in results.left_out:
+        return True
+    return any(reason == OUT_OF_TIME.reason for _, _, reason, _ in results.skipped)
+
+
+def full_listing(results: Results) -> Iterator[str]:
+    """Yield each reason with its advice, and a line for each function or pair."""
+    for reason, count in results.not_reached.items():
+        yield _not_reached_line(reason, count)
+    unexplained = set(Functions.of(results).not_checked)
+    for gap in _gaps_in(results):
+        unexplained -= gap.names
+        yield f"Not checked with {', '.join(sorted(gap.kinds))} ({gap.reason}):"
+        yield from (f"  {name}" for name in sorted(gap.names))
+        yield f"  {gap.advice}"
+    if unexplained:
+        yield "Other functions in which no fault was tried:"
+        yield from (f"  {name}" for name in sorted(unexplained))
+
+
+def short_listing(results: Results, option: str) -> Iterator[str]:
+    """Yield one line for each of the main reasons. `option` is how the user gets the rest."""
+    gaps = _varied_first(_gaps_in(results))
+    reasons = {gap.reason for gap in gaps}
+    others = [each for each in results.not_reached.most_common() if each[0] not in reasons]
+    for reason, count in others[:_MOST_REASONS]:
+        yield _not_reached_line(_shortened(reason), count)
+    if rest := others[_MOST_REASONS:]:
+        yield f"{sum(count for _, count in rest)} not reached for other reasons ({option} lists them)."
+    if not gaps:
+        return
+    yield f"Not checked ({option} lists all functions, and what you can do):"
+    # Only variants of a reason are cut, so that a rare reason is never hidden.
+    shown = max(_MOST_REASONS, len({_wording_of(gap) for gap in gaps}))
+    for gap in gaps[:shown]:
+        yield f"  {_shortened(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
+    if len(gaps) > shown:
+        yield f"  and {counted(len(gaps) - shown, 'similar reason')}"
+
+
+def _not_reached_line(reason: str, count: int) -> str:
+    return f"{count} not reached, because {reason}."
+
+
+def _gaps_in(results: Results) -> list[_Gap]:
+    """The gaps, those with the most functions first."""
+    gaps: dict[tuple[str, str], _Gap] = {}
+    for name, kind, reason, advice in results.unchecked:
+        gap = gaps.setdefault((reason, advice), _Gap(reason, advice))
+        gap.names.add(name)
+        gap.kinds.add(kind)
+    return sorted(gaps.values(), key=lambda gap: (-len(gap.names), gap.reason))
+
+
+def _varied_first(gaps: list[_Gap]) -> list[_Gap]:
+    """Move reasons to the end that differ from an earlier one only in an address or a file name."""
+    seen: Counter[str] = Counter()
+    ranks: dict[str, int] = {}
+    for gap in gaps:
+        wording = _wording_of(gap)
+        ranks.setdefault(gap.reason, seen[wording])
+        seen[wording] += 1
+    return sorted(gaps, key=lambda gap: ranks[gap.reason])
+
+
+def _wording_of(gap: _Gap) -> str:
+    return _ADDRESS_OR_NAME.sub("", gap.reason)
+
+
+def _shortened(reason: str) -> str:
+    """Cut out the middle, because a path ends with the name of its file."""
+    if len(reason) <= _REASON_WIDTH:
+        return reason
+    half = _REASON_WIDTH // 2
+    return f"{reason[:half]}...{reason[-half:]}"
+
+
+def _kinds_text(kinds: set[str]) -> str:
+    if len(kinds) > _MOST_KINDS:
+        return f"{len(kinds)} kinds of faults"
+    return " and ".join(sorted(kinds))
+
+
+def _names_text(names: set[str]) -> str:
+    """The names if they are short, or else their number."""
+    text = ", ".join(sorted(names))
+    if len(text) <= _NAMES_WIDTH:
+        return text
+    counts = Counter(map(_noun_for, names))
+    return " and ".join(counted(count, noun) for noun, count in sorted(counts.items()))
+
+
+def _noun_for(name: str) -> str:
+    if _PAIR.fullmatch(name):
+        return "pair"
+    if "::" in name:
+        return "function"
+    return "request shape"

@@ -1,0 +1,174 @@
+"""The report tells what was checked, and names the comments and patterns that had no effect."""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import pytest
+
+from pyredis_cluster.cli.run import runner
+from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
+from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.finders.report import progress_lines
+from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
+from pyredis_cluster.finders.report.results import Results
+from pyredis_cluster.finders.report.search_report import Report
+
+pytest_plugins = "pytester"
+
+COMMENT = "# pyredis-cluster: ignore[lost_ttl]"
+APP = f"""\
+def count(r): r.incr("a"); r.expire("a", 60)  {COMMENT}
+def show(r): r.get("page:1")  {COMMENT}
+"""
+UNUSED = ["The cache pattern `typo:[*]` matches no key*", "app.py:2: the ignore comment has no effect*"]
+
+
+def is_ignored(folder, source):
+    """Whether `lost_ttl` is ignored at the line that calls `send`."""
+    (folder / "app.py").write_text(source)
+    number = source[: source.index("send()")].count("\n") + 1
+    results = Results()
+    with PROJECT.at(folder):
+        answer = IgnoreComments(results).ignore("lost_ttl", [f"app.py:{number}"])
+    assert results.comments
+    assert not results.wrong_comments
+    return answer
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        f"def f():  {COMMENT}\n    pass\n    send()",
+        f"{COMMENT}\n@route\nasync def f():\n    send()",
+        f"def f(\n    a,\n):  {COMMENT}\n    send()",
+        f"class A:  {COMMENT}\n    def f():\n        send()",
+        f"send()  # pyredis-cluster: ignore[hang]  {COMMENT}",
+        "send()  # one worker; pyredis-cluster: ignore[lost_ttl]",
+        "send()  # pyredis_cluster: ignore('lost-ttl')",
+        "send()  # pyredis: disable=hang, lost_ttl because it is rare",
+        "send()  # pyredis-cluster ignore[lost_ttl]",
+    ],
+)
+def test_forms_of_comments(tmp_path, source):
+    assert is_ignored(tmp_path, source)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        f"def f():  {COMMENT}\n    pass\ndef g():\n    send()",
+        f"def f():\n    pass\n    {COMMENT}\ndef g():\n    send()",
+        f"send()\n{COMMENT}\n",
+    ],
+)
+def test_a_comment_does_not_cover_other_code(tmp_path, source):
+    assert not is_ignored(tmp_path, source)
+
+
+@pytest.mark.parametrize("text", ["'a:*'", "b:*,a:*", "b:* a:*", "a:*, b", '["b:*", "a:*"]', "[a,b]:*"])
+def test_forms_of_cache_patterns(text):
+    caches = Caches([text])
+    assert caches.declare(b"a:1")
+    assert caches.declare(b":1:a:1")
+    assert not caches.declare(b"user:1:a:1")
+
+
+@pytest.mark.parametrize(("text", "key"), [("top a:*", b"top a:1"), ("t:*,*", b"t:1,2"), ("x y", b"x y")])
+def test_a_cache_pattern_may_contain_separators(text, key):
+    caches = Caches([text])
+    assert caches.patterns_matching([key]) == set(caches.patterns)
+    assert not caches.declare(b"a:1")
+
+
+@pytest.fixture
+def results():
+    return Results(
+        tests=1,
+        requests=3,
+        points=3,
+        tried=2,
+        functions={"a.py::f", "a.py::g", "a.py::h"},
+        checked={("a.py::f", "restart"), ("a.py::g", "restart"), ("a.py::g with a.py::g", "concurrent_call")},
+    )
+
+
+def lines_of(results, *, is_verbose=False):
+    return str(Report(results, str, for_run=False, strict_option="", is_verbose=is_verbose)).splitlines()
+
+
+def test_a_pair_is_not_a_function(results):
+    results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
+    assert lines_of(results)[-2:] == [
+        "  they hang: concurrent_call in a.py::f with a.py::view",
+        "0 errors and 0 warnings. 2 of 3 points tried in 1 test."
+        " 2 of 3 functions checked, 1 of them only partly. Finished in time.",
+    ]
+    assert "  a.py::h" in lines_of(results, is_verbose=True)
+
+
+def test_the_time_can_run_out_before_the_points_are_known(results):
+    results.skip(["a.py::h"], "concurrent_call", OUT_OF_TIME)
+    assert lines_of(results)[-1].endswith("2 of 3 functions checked. The time ran out.")
+
+
+def test_similar_reasons_do_not_hide_a_rare_one(results):
+    names = [f"b.py::f{number}" for number in range(50)] + ["a.py::f with a.py::g"]
+    for port in range(6380, 6400):
+        obstacle = Obstacle(f"they use the server at 127.0.0.1:{port}", "Use ours.")
+        results.skip(names, "concurrent_call", obstacle)
+        results.not_reached[obstacle.reason] += 1
+    results.skip(["a.py::h"], "concurrent_call", Obstacle(f"they write {'/deep' * 99}/out.txt", "Mock it."))
+
+    lines = lines_of(results)
+    assert lines[1] == "  they use the server at 127.0.0.1:6380: concurrent_call in 50 functions and 1 pair"
+    assert lines[2].endswith("/out.txt: concurrent_call in a.py::h")
+    assert lines[7] == "  and 15 similar reasons"
+    assert max(map(len, lines)) < 160
+    assert {"  b.py::f49", "  Use ours."} <= set(lines_of(results, is_verbose=True))
+
+
+def test_run_prints_progress_now_and_then(monkeypatch, capsys):
+    with runner._progress(5) as advance:
+        advance()
+        monkeypatch.setattr(progress_lines, "_INTERVAL_S", 0)
+        advance()
+    assert capsys.readouterr().err.startswith("2 of 5 points done after ")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("workers", ["-n0", "-n2"])
+def test_a_search_in_pytest(pytester, workers):
+    pytester.makeconftest(f"import {progress_lines.__name__} as lines\nlines._INTERVAL_S = 0")
+    pytester.makepyfile(
+        app=APP,
+        test_a="import app\ndef test_count(redis_server): app.count(redis_server.client())",
+        test_b="import app\ndef test_show(redis_server): app.show(redis_server.client())",
+    )
+    options = ["--redis-fault-kinds=app_crash", "--redis-cache-keys=page:*,typo:*"]
+    result = pytester.runpytest_subprocess(workers, "--redis-find-bugs-json=bugs.json", *options)
+    result.stdout.fnmatch_lines([*UNUSED, "*1 ignored by comments. * 1 of 2 functions checked. Finished*"])
+    assert "1 of 1 point done after" in result.stdout.str() + result.stderr.str()
+    report = json.loads((pytester.path / "bugs.json").read_text())
+    assert len(report["without_effect"]) == 2
+    assert report["functions"]["not_checked"] == ["app.py::show"]
+
+
+@pytest.mark.long
+def test_a_search_under_run(pytester):
+    suite = """
+    import app, os, redis
+    def test_it():
+        client = redis.from_url(os.environ["REDIS_URL"])
+        app.count(client)
+        app.show(client)
+    """
+    pytester.makepyfile(app=APP, test_it=suite)
+    options = ["--standalone", "--find-bugs", "--fault-kinds=app_crash", "--cache-keys='page:*' typo:*"]
+    command = [sys.executable, "-m", "pytest"]
+    result = pytester.run(sys.executable, "-m", "pyredis_cluster", "run", *options, "--", *command)
+    result.stderr.fnmatch_lines([*UNUSED, "*1 ignored by comments. * of 2 functions checked. Finished*"])
+    result.stderr.no_fnmatch_line("The cache pattern `page*")
