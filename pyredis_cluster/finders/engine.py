@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.points import DIFFERING, Obstacle, Point
+from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.report.results import Suspect, Tally
@@ -32,6 +33,8 @@ class Trial(NamedTuple):
     is_follow_up: bool = False
     calls: tuple[Call, ...] = ()
     """The pair of a `concurrent_call`."""
+    end_s: float = math.inf
+    """The monotonic time at which the point has used its share of the search."""
 
 
 Execute = Callable[[Trial], Awaitable[Run]]
@@ -76,6 +79,10 @@ class Engine(ABC, Generic[_S]):
         """A value that the suspects share which need only one confirmation."""
         return suspect.group
 
+    def within_share(self, step: Step, execute: Execute) -> Execute:
+        """The function for the runs that lead to the verdict on a step. It may raise NotReachedError."""
+        return execute
+
     async def work(self, execute: Execute, advance: Callable[[], object] = lambda: None) -> None:
         """Try steps until none is left, and call `advance` after each. Several calls may run at once."""
         for step in self._waiting:
@@ -100,22 +107,40 @@ class Engine(ABC, Generic[_S]):
         return obstacle or (_BEYOND_BUDGET if self._budget <= 0 else None)
 
     async def _try(self, step: Step, execute: Execute) -> None:
+        limited = self.within_share(step, execute)
+        try:
+            step, run = await self._first_run(step, limited)
+            suspect = await self.judge(step, run, limited)
+        except NotReachedError as error:
+            self._count_not_reached(step, error.obstacle)
+            return
+        self._count(step, run)
+        if suspect is None:
+            return
+        self.suspects.append(suspect)
+        if suspect.needs_proof and self.claim_of(suspect) not in self._confirmed:
+            # This may exceed the share. Dropping the finding would turn the run green.
+            await self._confirm(suspect, step, execute)
+
+    async def _first_run(self, step: Step, execute: Execute) -> tuple[Step, Run]:
         run = await self.run(step, execute)
         if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
             step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
             run = await self.run(step, execute)
-        self._hangs[self.hang_of(step)] += bool(run.failure and run.failure.is_endless)
+        return step, run
+
+    def _count(self, step: Step, run: Run) -> None:
+        if run.failure and run.failure.is_endless:
+            self._hangs[self.hang_of(step)] += 1
         if run.hit is None:
-            obstacle = run.injection.obstacle or DIFFERING
-            self.tally.not_reached[obstacle.reason] += 1
-            self.tally.skip(step.functions, step.point.fault.kind, obstacle)
-        else:
-            self.tally.tried += 1
-            self.tally.checked.update((each, step.point.fault.kind) for each in step.functions)
-        if suspect := await self.judge(step, run, execute):
-            self.suspects.append(suspect)
-            if suspect.needs_proof and self.claim_of(suspect) not in self._confirmed:
-                await self._confirm(suspect, step, execute)
+            self._count_not_reached(step, run.injection.obstacle or DIFFERING)
+            return
+        self.tally.tried += 1
+        self.tally.checked.update((each, step.point.fault.kind) for each in step.functions)
+
+    def _count_not_reached(self, step: Step, obstacle: Obstacle) -> None:
+        self.tally.not_reached[obstacle.reason] += 1
+        self.tally.skip(step.functions, step.point.fault.kind, obstacle)
 
     async def _confirm(self, suspect: _S, step: Step, execute: Execute) -> None:
         if (await self.control(step.test, execute)).failure is not None:

@@ -39,6 +39,7 @@ from pyredis_cluster.finders.report.cases import case_of
 from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.survey import survey
 from pyredis_cluster.finders.report.texts import quoted
+from pyredis_cluster.finders.time_share import TimeShare
 from pyredis_cluster.server import errors as node_errors
 
 _SETTLED: Final = Obstacle("because they repeat a settled case")
@@ -125,6 +126,7 @@ class Search(Engine[Case]):
                     results.skip(step.functions, step.point.fault.kind, obstacle)
         self.plan[:] = in_shares(self.plan + steps)
         results.points = len(self.plan)
+        self._time.point_count = sum(step.needs_run for step in self.plan)
         results.possible += sorted({step.point.fault.kind for step in steps})
         if not self._traces and any(step.needs_run for step in self.plan):
             await self._plan_for_command(execute)
@@ -154,6 +156,9 @@ class Search(Engine[Case]):
     def limit_s(self, test: Test, step: Step | None) -> float:
         return self._time.limit_s(test, step)
 
+    def within_share(self, step: Step, execute: Execute) -> Execute:
+        return TimeShare(step, self._time, execute).execute
+
     def hang_of(self, step: Step) -> object:
         is_of_site = not step.point.fault.has(Trait.SILENT) and step.subject.caller.source
         return (step.site, step.point.fault) if is_of_site else wait_of(step)
@@ -174,7 +179,9 @@ class Search(Engine[Case]):
 
     async def control(self, test: Test, execute: Execute) -> Run:
         run = await super().control(test, execute)
-        if run.failure is not None:
+        if run.failure is None:
+            self._time.note_normal(test, run.duration_s)
+        else:
             self.results.unrepeatable.append(
                 f"{test.name or 'the command'}: {quoted(run, run.failure.headline)}"
             )

@@ -16,6 +16,13 @@ from pyredis_cluster.server import real_time
 
 _LIFT: Final = "Set a fault budget to lift this limit, or search fewer tests at a time."
 OUT_OF_TIME: Final = Obstacle("beyond the time limit", _LIFT)
+OUT_OF_SHARE: Final = Obstacle(
+    "they need more than their share of the time", "Set a fault budget to lift this limit."
+)
+_SHARES: Final = 12
+"""With the teardown of its fixtures, a point then stays below a tenth of the search."""
+_LEAST_RUNS: Final = 3
+"""A share has time for so many normal runs, or a slow test could never be searched."""
 _MOST_HANGS: Final = 3
 _SILENCE_S: Final = 30.0
 _WAIT_S: Final = 0.9
@@ -32,11 +39,40 @@ class TimeBudget:
     def __init__(self, choice: Choice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
         self._choice, self._is_hurried = choice, is_hurried
         self._end_s, self._half_s = real_time.monotonic() + limit_s, limit_s / 2
+        self._limit_s = limit_s
+        self.point_count = _SHARES
+        """The number of points that need a run. If they are few, each gets a larger share."""
+        self._normal_s: dict[Test, float] = {}
         self._waited_out: set[object] = set()
         self._spent_s: dict[Fault, float] = defaultdict(float)
 
+    def note_normal(self, test: Test, duration_s: float) -> None:
+        """Note how long a test has taken without a fault, with tracing and under the present load."""
+        self._normal_s[test] = duration_s
+
+    def _usual_s(self, test: Test) -> float:
+        return max(test.run.duration_s, self._normal_s.get(test, 0))
+
+    def share_s(self, step: Step) -> float:
+        """The time for all runs that lead to the verdict on a step."""
+        if not self._is_hurried or self._choice.timeout_s:
+            return math.inf
+        share_s = self._limit_s / min(max(self.point_count, 2), _SHARES)
+        if step.calls:
+            share_s /= 2  # The confirmation of a race tries all orders again.
+        least_s = _LEAST_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
+        return max(share_s, least_s)
+
+    def note_cut_short(self, step: Step) -> None:
+        """Note that a step has used up its share."""
+        self._spent_s[step.point.fault] += self.share_s(step)
+        if not step.calls:
+            self._waited_out.add(wait_of(step))
+
     def limit_s(self, test: Test, step: Step | None) -> float:
         """The time limit for the run of a step, or for a control."""
+        if step is not None and step.calls and self.share_s(step) < math.inf:
+            return self.share_s(step)
         base_s = 10.0 if self._is_hurried else 30.0
         if step is not None and step.point.fault.has(Trait.SILENT):
             client = _client_of(step)
@@ -45,7 +81,7 @@ class TimeBudget:
             base_s = _SILENCE_S if may_notice or not client.client else 2
         elif step is not None:
             base_s += _MOST_PLAYS * sum(call.duration_s for call in step.calls)
-        limit_s = self._choice.timeout_s or base_s + 5 * test.run.duration_s
+        limit_s = self._choice.timeout_s or base_s + 5 * self._usual_s(test)
         return limit_s + self._choice.waiting_s(step.point if step else None)
 
     @property
@@ -55,7 +91,8 @@ class TimeBudget:
 
     def note(self, step: Step, run: Run) -> None:
         """Note how long a run has waited, and for whom."""
-        waited_s, fault = run.duration_s - 2 * step.test.run.duration_s, step.point.fault
+        fault = step.point.fault
+        waited_s = run.duration_s - 2 * self._usual_s(step.test)
         if step.calls:
             self._spent_s[fault] += run.duration_s
         if not fault.has(Trait.SLOW) or waited_s < _WAIT_S or (run.failure and run.failure.is_endless):

@@ -24,6 +24,7 @@ from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.search import Request
+from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.pair_runs import PairRuns
@@ -33,6 +34,7 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 _CALLS_AFTER_FAULT: Final = 2
 """The first of these calls may still get a connection that the fault has broken."""
+_SLOW_FIXTURE: Final = Obstacle("the time limit ended the setup of their test", "Set a higher fault timeout.")
 
 
 class SearchRuns:
@@ -54,27 +56,25 @@ class SearchRuns:
             item.session._setupstate.teardown_exact(item)
         if trial.calls:
             return self._pairs.run(item, trial)
+        run = self._run(item, trial)
+        if run.injection.obstacle is not _SLOW_FIXTURE:
+            return run
+        if trial.point is None:
+            return self._run(item, trial)  # One stall must not exclude the test from the search.
+        return replace(run, failure=None)  # The fault has not begun, so it has caused no hang.
+
+    def _run(self, item: pytest.Item, trial: Trial) -> Run:
         options = {"finds_lines": True, "is_detailed": True, "is_follow_up": trial.is_follow_up}
         runs: list[Run] = []
-        attempt = self._attempt(
-            item,
-            Attempt(
-                trial.point, trial.limit_s, self._choice, partial(self._watching, item, trial, runs), options
-            ),
-        )
-        run, error = (
-            replace(runs[-1], injection=attempt.run.injection) if runs else attempt.run,
-            attempt.error,
-        )
-        if len(attempt.reports) < 3 and error is not None:
-            if _is_ours(error) and not isinstance(error, TookTooLong):
-                raise RuntimeError(f"the servers could not be prepared for {item.nodeid}") from error
-            failure = Failure.of(error)
-            reason = f"a fixture fails after an earlier fault ({quoted(run, failure.headline)})"
-            obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
-            run = Run(injection=Injection(trial.point, obstacle=obstacle), failure=failure)
+        watch = partial(self._watching, item, trial, runs)
+        attempt = self._attempt(item, Attempt(trial.point, trial.limit_s, self._choice, watch, options))
+        run = attempt.run
+        if len(attempt.reports) < 3 and attempt.error is not None:
+            run = _of_failed_setup(trial, attempt.error)
+        elif runs:
+            run = replace(runs[-1], injection=run.injection)
         if run.has_large_values or (run.failure is not None and run.failure.is_endless):
-            del attempt, error
+            del attempt
             # Free large values, and run the `finally` blocks of abandoned tasks, which may undo patches.
             gc.collect()
         return run
@@ -121,10 +121,23 @@ class SearchRuns:
                 injector.cut_short(only_passing=True)
                 SHARED.run(injector.subside())
             if is_checked:
-                relapse = _relapse_of(item, earlier, trial.limit_s - self._choice.waiting_s(trial.point))
+                relapse = _relapse_of(item, earlier, trial)
                 runs.append(replace(run, second_call=injector.second_call(relapse)))
                 if subject and relapse is None:
                     self._recovered.add(subject)
+
+
+def _of_failed_setup(trial: Trial, error: BaseException) -> Run:
+    """The record of a run whose test was never called. Raises RuntimeError if our own fixture has failed."""
+    failure = Failure.of(error)
+    if isinstance(error, TookTooLong):
+        obstacle = _SLOW_FIXTURE
+    elif _is_ours(error):
+        raise RuntimeError(f"the servers could not be prepared for {trial.test.name}") from error
+    else:
+        reason = f"a fixture fails after an earlier fault ({quoted(trial.test.run, failure.headline)})"
+        obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
+    return Run(injection=Injection(trial.point, obstacle=obstacle), failure=failure)
 
 
 def _end_outage(injector: Injector) -> None:
@@ -142,13 +155,14 @@ def _needs_second_call(trial: Trial, run: Run) -> bool:
     return bool(run.hit and not run.failure.is_endless and (run.breaks or run.failure.is_of_connection))
 
 
-def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], limit_s: float) -> Failure | None:
+def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], trial: Trial) -> Failure | None:
     """Call the test with the data and the client objects of its first call. Returns its last failure."""
     for _ in range(_CALLS_AFTER_FAULT):
         for data in earlier:
             SHARED.call(data.restore)
+        left_s = max(trial.end_s - real_time.monotonic(), 0)
         try:
-            with ended_after(limit_s, lambda text: None):
+            with ended_after(min(trial.limit_s, left_s), lambda text: None):
                 call_again(item)
         except (Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception) as error:
             failure = Failure.of(error)

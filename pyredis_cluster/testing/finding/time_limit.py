@@ -19,8 +19,10 @@ else:
     _SIGNAL: Final = signal.SIGURG
     """Workers handle SIGINT and SIGTERM themselves, and pytest-timeout needs SIGALRM."""
 _AGAIN_S: Final = 0.5
-_PLUMBING: Final = (__name__, "contextlib", "pluggy")
-"""The modules in which an exception would skip the end of a `with` block or of a hook."""
+_LEAST_S: Final = 0.1
+"""An earlier signal could arrive before the context has been entered."""
+_PLUMBING: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pytest.runner")
+"""The modules in which an exception would skip the end of a `with` block, a hook or a fixture."""
 
 
 class FixtureTookTooLongError(TookTooLong, Exception):
@@ -44,7 +46,7 @@ def ended_after(
 
     def watch() -> None:
         nonlocal count
-        while not is_over.wait(_AGAIN_S if count else limit_s):
+        while not is_over.wait(_AGAIN_S if count else max(limit_s, _LEAST_S)):
             count += 1
             if hasattr(signal, "pthread_kill") and main.ident is not None:
                 signal.pthread_kill(main.ident, _SIGNAL)

@@ -1,0 +1,47 @@
+"""Keeps the runs of one injection point within its share of the search's time."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from pyredis_cluster.finders.engine import Execute, Trial
+from pyredis_cluster.finders.plan.steps import Step
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
+from pyredis_cluster.finders.points import NotReachedError
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.server import real_time
+
+
+class TimeShare:
+    """The time of `step`, from now on. A run that it cuts short never reaches the rules as a hang."""
+
+    def __init__(self, step: Step, budget: TimeBudget, execute: Execute) -> None:
+        self._step = step
+        self._budget = budget
+        self._execute = execute
+        self._end_s = real_time.monotonic() + budget.share_s(step)
+
+    async def execute(self, trial: Trial) -> Run:
+        """Make a run in the remaining time. Raises NotReachedError if that is too short."""
+        left_s = self._end_s - real_time.monotonic()
+        if left_s <= 0:
+            self._give_up()
+        run = await self._execute(trial._replace(limit_s=min(trial.limit_s, left_s), end_s=self._end_s))
+        if real_time.monotonic() >= self._end_s and _is_cut_short(trial, run, left_s):
+            self._give_up()
+        return run
+
+    def _give_up(self) -> NoReturn:
+        self._budget.note_cut_short(self._step)
+        raise NotReachedError(OUT_OF_SHARE)
+
+
+def _is_cut_short(trial: Trial, run: Run, left_s: float) -> bool:
+    """Whether a run that began with `left_s`, and has outlasted the share, lacks a result."""
+    if trial.calls:
+        return run.hit is None
+    if run.failure and run.failure.is_endless:
+        return left_s < trial.limit_s
+    if run.second_call and run.second_call.failure:
+        return run.second_call.failure.is_endless
+    return False
