@@ -10,6 +10,7 @@ from typing import Final
 
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.faults import When
+from pyredis_cluster.finders.inject.patience import Patience
 from pyredis_cluster.finders.record.runs import Effect, Sent
 
 _STALL_S: Final = 0.5
@@ -51,6 +52,7 @@ class Schedule:
     ) -> None:
         self._plan, self._now_s, self._is_serial = plan, now_s, is_serial
         self.timeout_s, self.stall_s = timeout_s, _STALL_S
+        self.patience = Patience()
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
         self.is_abandoned = False
@@ -103,7 +105,7 @@ class Schedule:
     @property
     def is_overdue(self) -> bool:
         """Whether the calls have only waited or polled for `timeout_s`."""
-        return self._now_s() - self._progress_s > self.timeout_s
+        return self.patience.is_over(self._now_s() - self._progress_s, self.timeout_s)
 
     def _next_among(self, ready: list[int]) -> int | None:
         last = self.turns[-1] if self.turns else None
@@ -112,7 +114,7 @@ class Schedule:
                 return last.actor
             is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in last.requests)
             if last.actor not in self._waiting and not is_blocked:
-                if self._now_s() - self._turned_s < self.stall_s:
+                if not self.patience.is_over(self._now_s() - self._turned_s, self.stall_s):
                     return None
                 self.has_stalled = True
         current = [last.actor] if last is not None else []
@@ -123,7 +125,8 @@ class Schedule:
         caller = self._waiting[actor]
         repeats: Counter[object] = Counter()
         for turn in reversed(self.turns):
-            if any(sent.has_written for sent in turn.requests):
+            # A blocked pop changes nothing until another request writes.
+            if any(sent.has_written and sent.ending is not When.WAITING for sent in turn.requests):
                 break
             if turn.actor == actor and turn.caller and caller and turn.caller.path == caller.path:
                 repeats[question := tuple(map(_question_of, turn.requests))] += 1

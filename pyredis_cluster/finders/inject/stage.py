@@ -131,6 +131,7 @@ class Stage:
     """Runs `calls` repeatedly. It must be an `Interceptor` of the servers, and the default `Gate`.
 
     `reset` restores the state before each run. `usual` has the calls' records from a normal run, if any.
+    `timeout_s` is the least wait for progress. It grows with the calls' duration and the machine's load.
     """
 
     def __init__(
@@ -143,6 +144,7 @@ class Stage:
     ) -> None:
         self._calls, self._timeout_s, self._is_async = calls, timeout_s, is_async
         self._usual_s = max((call.duration_s for call in usual), default=0)
+        """The duration of the slower call in the normal run, or of a call in the slowest serial run."""
         self._main = max(range(len(usual)), key=lambda at: len(usual[at].requests), default=0)
         """The blocking call that runs in the caller's thread. The longest may be a worker with signals."""
         self.reset: Callable[[], object] = lambda: None
@@ -157,6 +159,7 @@ class Stage:
         For blocking calls, this never suspends.
         """
         self.reset()
+        began_s = real_time.monotonic()
         timeout_s = self._timeout_s + 2 * self._usual_s
         schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
         schedule.stop_at, schedule.stall_s = stop_at, schedule.stall_s + 2 * self._usual_s
@@ -176,6 +179,8 @@ class Stage:
             loops = [each.blocked_loop for each in actors if each.blocked_loop]
             if schedule.has_stalled and len(set(loops)) < len(loops):
                 raise NotReachedError(_ONE_LOOP)
+            if is_serial and not is_stuck:
+                self._usual_s = max(self._usual_s, (real_time.monotonic() - began_s) / len(actors))
             recorder.finish()
             calls = tuple(actor.record(recorder.requests) for actor in actors)
             yield Play(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)
@@ -210,11 +215,16 @@ class Stage:
         recorder.execute(arrival, number, is_exact=True)
         turn.requests.append(recorder.requests[-1])
         blocked = session.blocked
+        began_s = real_time.monotonic()
 
         def abandon() -> None:
-            if session.blocked is blocked and self._playing is playing and not session.is_closing:
+            if session.blocked is not blocked or self._playing is not playing or session.is_closing:
+                return
+            if schedule.patience.is_over(real_time.monotonic() - began_s, schedule.timeout_s):
                 schedule.is_abandoned = True
                 session.close(after_flush=False)
+            else:
+                real_time.call_later(asyncio.get_running_loop(), _POLL_S, abandon)
 
         if blocked is not None and blocked.places:
             real_time.call_later(asyncio.get_running_loop(), schedule.timeout_s, abandon)

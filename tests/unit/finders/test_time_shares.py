@@ -1,0 +1,75 @@
+"""No injection point takes the time of the others, and our own limits are never blamed on the user."""
+
+import itertools
+
+import pytest
+
+from pyredis_cluster import Server, try_interleavings
+from pyredis_cluster.finders.inject import patience
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
+
+pytest_plugins = "pytester"
+
+SUITE = """
+@pytest.fixture
+def state(): return []
+
+def test_it(plain, state): app.work(plain, state)
+"""
+SLOW_HANDLER = """
+def work(client, state):
+    try:
+        client.get("a")
+    except redis.ConnectionError:
+        time.sleep(60)
+"""
+SLOW_SECOND_CALL = """
+def work(client, state):
+    if state:
+        time.sleep(60)
+    state.append(1)
+    client.get("a")
+"""
+SLOW_PAIR = """
+def work(client, state):
+    count = int(client.get("a") or 0)
+    if count:
+        time.sleep(60)
+    client.set("a", count + 1)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("app", "kind"),
+    [(SLOW_HANDLER, "lost_request"), (SLOW_SECOND_CALL, "lost_request"), (SLOW_PAIR, "concurrent_call")],
+    ids=["run", "second call", "pair"],
+)
+def test_a_point_that_is_cut_short_is_not_checked(search, monkeypatch, app, kind):
+    monkeypatch.setattr(TimeBudget, "share_s", lambda self, step: 1.0)
+    report = search(SUITE, f"--redis-fault-kinds={kind}", app=app)
+    assert report["findings"] == report["flaky"] == report["unrepeatable"] == []
+    assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_SHARE.reason]
+
+
+@pytest.mark.slow
+def test_a_loop_of_blocking_pops_is_no_progress():
+    with Server() as server:
+        client = server.client()
+
+        def enter():
+            for _ in range(200):
+                if client.set("room", 1, nx=True):
+                    return
+                client.blpop("free", 0.02)
+
+        with pytest.raises(AssertionError, match="without making progress"):
+            try_interleavings(enter, enter, check=lambda results: None, interruptions=0, timeout_s=0.3)
+
+
+@pytest.mark.parametrize(("used_s", "limit_s"), [(2, 1), (1, 1), (0.5, 2), (0, 3)])
+def test_limits_grow_with_the_load(monkeypatch, used_s, limit_s):
+    monkeypatch.setattr(patience, "monotonic", itertools.count().__next__)
+    monkeypatch.setattr(patience, "process_time", itertools.count(step=used_s).__next__)
+    assert not patience.Patience().is_over(limit_s - 0.1, 1)
+    assert patience.Patience().is_over(limit_s + 0.1, 1)
