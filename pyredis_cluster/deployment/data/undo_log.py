@@ -7,15 +7,20 @@ from collections.abc import Iterable, Iterator
 from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from pyredis_cluster.keyspace.database import Database
+from pyredis_cluster.keyspace.database import Database, due_in
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.shelf import Extent, Shelf
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 
 _LARGE_BYTES: Final = 10_000
+_LEAST_SHELVED_BYTES: Final = 500
+"""A smaller value takes little more memory than its entry on a shelf."""
+_SOON_MS: Final = 10_000
+"""A key with less TTL may expire in the middle of the next run."""
 
 
 class Copy(NamedTuple):
@@ -47,6 +52,47 @@ Copies = dict[Location, Copy | None]
 """None stands for a missing key."""
 
 
+class Shelved(NamedTuple):
+    """A copy whose content is in a file."""
+
+    shelf: Shelf
+    extent: Extent
+    is_string: bool
+    expires_ms: int | None
+
+
+Kept = dict[Location, Copy | Shelved | None]
+
+
+def shelve(copies: Kept, shelf: Shelf) -> None:
+    """Move the large values to `shelf`. Raises OSError."""
+    for location, copy in copies.items():
+        if not isinstance(copy, Copy) or not isinstance(copy.content, bytes):
+            continue
+        if len(copy.content) >= _LEAST_SHELVED_BYTES:
+            copies[location] = Shelved(shelf, shelf.put(copy.content), copy.is_string, copy.expires_ms)
+
+
+def loaded(copy: Copy | Shelved | None) -> Copy | None:
+    """The copy with its content in memory. Raises OSError."""
+    if isinstance(copy, Shelved):
+        return Copy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
+    return copy
+
+
+def note_use(db: Database, key: bytes) -> None:
+    """Count a key as changed if it or its fields expire, because a reader can see its TTL run down."""
+    value = db.values.get(key)
+    if value is not None and (key in db.expires or value.has_field_times):
+        _log(db, key)
+
+
+def _expiring_keys(db: Database) -> set[bytes]:
+    soon_ms = db.keyspace.now_ms + _SOON_MS
+    keys = {key for key in due_in(db.deadlines, soon_ms) if db.expires.get(key, soon_ms) < soon_ms}
+    return keys | db.due_keys()
+
+
 def copy_of(db: Database, key: bytes) -> Copy | None:
     """Copy a key, even if it has expired. O(1) for most strings, else O(size)."""
     if (value := db.values.get(key)) is None:
@@ -73,16 +119,23 @@ class View:
         return self._log.keyspace
 
     def changed(self) -> set[Location]:
-        """The keys that may have changed. O(keys written since)."""
-        due = {(db.index, key) for db in self.keyspace.databases if db.values for key in db.due_keys()}
-        return due.union(self._log.since(self))
+        """The keys that may have changed, or expire soon. O(their number)."""
+        locations = set(self._log.since(self))
+        for db in self.keyspace.databases:
+            if db.values:
+                locations.update((db.index, key) for key in _expiring_keys(db))
+        return locations
+
+    def shelve(self, shelf: Shelf) -> None:
+        """Move the large values of all views of the keyspace to `shelf`. Raises OSError."""
+        self._log.shelve(shelf)
 
     def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, Copy]]:
         """Those of the keys that existed, as they were."""
         originals, databases = self._log.since(self), self.keyspace.databases
         for location in locations:
             number, key = location
-            copy = originals[location] if location in originals else copy_of(databases[number], key)
+            copy = loaded(originals[location]) if location in originals else copy_of(databases[number], key)
             if copy is not None and not (self._hidden and self._hidden.hides(key)):
                 yield location, copy
 
@@ -94,7 +147,9 @@ class UndoLog:
     """
 
     def __init__(self, keyspace: Keyspace) -> None:
-        self._layers: list[tuple[weakref.ref[View], Copies]] = []
+        self._layers: list[tuple[weakref.ref[View], Kept]] = []
+        self._shelved_count = 0
+        """The number of oldest layers that have not grown since they were shelved."""
         self._dropped: list[weakref.ref[View]] = []
         self.attach(keyspace)
 
@@ -119,9 +174,15 @@ class UndoLog:
         if self._dropped:
             self._merge_dropped()
 
-    def since(self, view: View) -> Copies:
+    def shelve(self, shelf: Shelf) -> None:
+        """Move the large values to `shelf`. O(layers that have grown). Raises OSError."""
+        for _, layer in self._layers[self._shelved_count :]:
+            shelve(layer, shelf)
+        self._shelved_count = len(self._layers) - 1
+
+    def since(self, view: View) -> Kept:
         """The originals of all keys that were written since `view` began."""
-        originals: Copies = {}
+        originals: Kept = {}
         for owner, layer in reversed(self._layers):
             originals.update(layer)
             if owner() is view:
@@ -141,7 +202,8 @@ class UndoLog:
         """Keep a large value only once, even if many tests write it."""
         if copy is not None and isinstance(copy.content, bytes) and len(copy.content) >= _LARGE_BYTES:
             for _, layer in self._layers:
-                if (earlier := layer.get(location)) and earlier.content == copy.content:
+                earlier = layer.get(location)
+                if isinstance(earlier, Copy) and earlier.content == copy.content:
                     return copy._replace(content=earlier.content)
         return copy
 
@@ -151,7 +213,9 @@ class UndoLog:
         for owner, layer in layers:
             if owner() is not None:
                 self._layers.append((owner, layer))
-            elif self._layers:
+                continue
+            self._shelved_count = min(self._shelved_count, max(len(self._layers) - 1, 0))
+            if self._layers:
                 for location, copy in layer.items():
                     self._layers[-1][1].setdefault(location, copy)
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
-from pyredis_cluster.deployment.data.undo_log import Copies, Location, View, copy_of
+from pyredis_cluster.deployment.data.undo_log import Copies, Kept, Location, View, copy_of, loaded, shelve
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.shelf import Shelf
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.server.server import Server
@@ -25,7 +27,7 @@ class Checkpoint:
         self.deployment = deployment
         states = [node.server.state for node in self._primaries()]
         self._views = [View(state.keyspace) for state in states]
-        self._timed: Copies = {}
+        self._timed: Kept = {}
         """The restored keys that expire. The views have them with later expiry times."""
         self._scripts = {source for node in self._primaries() for source in _scripts_of(node)}
         if states:
@@ -58,6 +60,13 @@ class Checkpoint:
             self._views = [View(server.state.keyspace) for server in servers]
             self._timed = {location: copy for location, copy in originals.items() if copy and copy.is_timed}
 
+    def shelve(self, shelf: Shelf) -> None:
+        """Move the large values of this and older checkpoints to `shelf`, as far as the disk has room."""
+        with contextlib.suppress(OSError):
+            shelve(self._timed, shelf)
+            for view in self._views:
+                view.shelve(shelf)
+
     def changed(self) -> set[Location]:
         """The keys that may differ from the checkpoint."""
         locations = set(self._timed).union(*(view.changed() for view in self._views))
@@ -79,7 +88,7 @@ class Checkpoint:
             for location, copy in view.existing(ordered):
                 if copy.expires_ms is None or copy.expires_ms >= self._time_ms:
                     originals[location] = copy
-        return {location: self._timed.get(location, copy) for location, copy in originals.items()}
+        return {location: loaded(self._timed.get(location, copy)) for location, copy in originals.items()}
 
     def write(self, copies: Copies, *, is_original: bool = False) -> None:
         """Write keys to their owners. With `is_original`, the time since the checkpoint is added to TTLs."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from pyredis_cluster.deployment.data.shelf import Shelf
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -37,6 +38,8 @@ class FirstData:
         self._starting: pytest.Item | None = None
         self._running: pytest.Item | None = None
         self._is_repeated = self._will_undo = False
+        self._shelf = Shelf()
+        config.add_cleanup(self._shelf.close)
         EVERYWHERE.on_start.append(self._started)
         config.add_cleanup(partial(EVERYWHERE.on_start.remove, self._started))
         config.add_cleanup(self._checkpoints.clear)
@@ -107,6 +110,7 @@ class FirstData:
     def _record(self, moment: Hashable) -> None:
         for group, known in self._groups().items():
             known[moment] = SHARED.call(Checkpoint, group.deployment)
+            SHARED.call(known[moment].shelve, self._shelf)
 
     def _started(self, group: Hosted[Any]) -> None:
         self._checkpoints.pop(group, None)
@@ -118,6 +122,7 @@ class FirstData:
             if moment not in known:  # These servers were started later.
                 known[moment] = Checkpoint(group.deployment)
             known[moment].restore()
+            known[moment].shelve(self._shelf)
             known[moment].load_scripts()
             for differences in self._differences.values():
                 known[moment].write(differences.get(group, {}))

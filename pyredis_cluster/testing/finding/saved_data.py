@@ -6,6 +6,8 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.deployment.data.undo_log import note_use
+from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders.callers import is_application
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.testing.servers.interception import EVERYWHERE, call_in_thread_of
@@ -32,16 +34,28 @@ class _Saver:
         self._checkpoints: dict[Hosted[Any], Checkpoint] = {}
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
-        for group in list(EVERYWHERE.groups) if is_application(session) else ():
-            if group not in self._checkpoints and any(
-                x.state is session.server for x in group.surroundings.servers
-            ):
-                self._checkpoints[group] = Checkpoint(group.deployment)
+        if is_application(session):
+            self._save_group_of(session)
+            entry = session.server.table.find(argv)
+            if entry is not None and entry.takes(len(argv)):
+                _note_keys(session, entry, argv)
         proceed(session, argv)
 
+    def _save_group_of(self, session: Session) -> None:
+        for group in list(EVERYWHERE.groups):
+            if group in self._checkpoints:
+                continue
+            if any(server.state is session.server for server in group.surroundings.servers):
+                self._checkpoints[group] = Checkpoint(group.deployment)
+
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
-        pass
+        _note_keys(caller, entry, argv)
 
     def restore(self) -> None:
         for group, checkpoint in self._checkpoints.copy().items():
             call_in_thread_of(group, checkpoint.restore)
+
+
+def _note_keys(session: Session, entry: Entry, argv: Request) -> None:
+    for key in routed_keys(session, entry, argv):
+        note_use(session.call.db, key)

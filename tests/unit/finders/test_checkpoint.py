@@ -1,12 +1,15 @@
 """Checkpoints and the restarts of faults keep the data, at a cost that follows the writes."""
 
 import contextlib
+import gc
 import random
+import tracemalloc
 
 import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.deployment.data import undo_log
+from pyredis_cluster.deployment.data.shelf import Shelf
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.restart import Restart
@@ -165,3 +168,35 @@ async def test_keys_return_to_their_present_owner():
         checkpoint.restore()
         assert [cluster.node_for(key).run("GET", key) for key in "abc"] == [b"old"] * 3
         assert sum(node.run("DBSIZE") for node in cluster.primaries) == 3
+
+
+async def test_unwritten_keys_get_their_ttl_back_if_they_are_used_or_expire_soon(servers, node):
+    node.run("SET", "brief", 1, "EX", 5)
+    node.run("SET", "used", 1, "EX", 100)
+    checkpoint = Checkpoint(servers.deployment)
+    undo_log.note_use(node.server.state.keyspace.databases[0], b"used")
+    for _ in range(2):
+        await node.clock.leap(3)
+        checkpoint.restore()
+        assert [node.run("TTL", key) for key in ("brief", "used")] == [5, 100]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("expiry", [(), ("EX", 100)])
+async def test_shelved_values_take_no_memory(servers, node, expiry, request):
+    size = 1_000_000
+    checkpoints = []
+    tracemalloc.start()
+    request.addfinalizer(tracemalloc.stop)
+    with contextlib.closing(Shelf()) as shelf:
+        for number in range(30):
+            node.run("FLUSHALL")
+            node.run("SET", "blob", bytes([number]) * size, *expiry)
+            checkpoints.append(Checkpoint(servers.deployment))
+            checkpoints[-1].shelve(shelf)
+        for number, checkpoint in enumerate(checkpoints):
+            checkpoint.restore()
+            checkpoint.shelve(shelf)
+            assert node.run("GETRANGE", "blob", size - 1, size) == bytes([number])
+        gc.collect()
+        assert tracemalloc.get_traced_memory()[0] < 10 * size
