@@ -68,6 +68,8 @@ class Checker:
         """The digests of the scripts that clients have asked for."""
         self._always_allowed = self._allowed = allowed
         self._test = ""
+        self.is_paused = False
+        """Set while a test is repeated. The servers still report the version of the profile."""
         self.clear()
 
     def clear(self) -> None:
@@ -87,7 +89,7 @@ class Checker:
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Check a request, and run it."""
         entry = session.server.table.find(argv)
-        if entry is not None and entry.takes(len(argv)) and is_application(session):
+        if entry is not None and entry.takes(len(argv)) and self._checks(session):
             keys = argv[1:2] if entry.key_mode == ONE_KEY else routed_keys(session, entry, argv)
             found = violations.of_request(session, entry, argv, keys) if self._for_cluster else []
             is_checked = bool(keys or found)
@@ -106,6 +108,9 @@ class Checker:
         finally:
             server.service_release = own
 
+    def _checks(self, session: Session) -> bool:
+        return not self.is_paused and is_application(session)
+
     def _is_harmless(self, session: Session, command: str, argv: Request) -> bool:
         """Whether this is a suite's own FLUSHDB, or a client loads a script on the node that lacked it."""
         if command.startswith("evalsha"):
@@ -121,7 +126,7 @@ class Checker:
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Check a command of a script."""
-        if is_application(caller):
+        if self._checks(caller):
             keys = argv[1:2] if entry.key_mode == ONE_KEY else routed_keys(caller, entry, argv)
             found = violations.of_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
             if self.profile is not None:

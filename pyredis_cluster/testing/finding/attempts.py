@@ -5,22 +5,28 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
 from _pytest.runner import runtestprotocol
 
+from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
 from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place
+from pyredis_cluster.testing.finding.fixture_repair import repair_fixtures
 from pyredis_cluster.testing.finding.time_limit import FixtureTookTooLongError, ended_after
+from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
 """Makes a context for the call of a test. At its end, the given function returns the test's exception."""
 _LEAST_FIXTURE_S: Final = 10.0
+_DECIDING_PLUGINS: Final = ("_pytest.", "pyredis_cluster.", "pytest_check.")
+"""These plugins decide the outcome of a test when its report is made."""
 
 
 @dataclass(slots=True)
@@ -38,6 +44,8 @@ class Attempt:
     injector: Injector | None = None
     error: BaseException | None = None
     reports: list[pytest.TestReport] = field(default_factory=list)
+    fixtures: list[Any] = field(default_factory=list)
+    """The definitions of the fixtures that a repeated run has begun to set up."""
 
     @property
     def run(self) -> Run:
@@ -50,6 +58,10 @@ class Attempts(ChildProcessHooks):
 
     def __init__(self) -> None:
         self.current: Attempt | None = None
+        self.hides_reports = False
+        """Whether the reports of repeated runs are made without the hooks of other plugins."""
+        self._fixtures_s: dict[Path, float] = {}
+        """The longest normal setup or teardown in each file. Any test may have to set up a wider fixture."""
 
     def run(self, item: pytest.Item, attempt: Attempt) -> Attempt:
         """Make the attempt, and return it. Only the fixtures of the function's scope are torn down."""
@@ -60,35 +72,51 @@ class Attempts(ChildProcessHooks):
             vars(item)["_obj"] = None
         ending = self.ending_processes(item.config, lambda: attempt.error or attempt.run.failure)
         processes = ending if attempt.point or attempt.limit_s else contextlib.nullcontext()
+        repeating = contextlib.nullcontext() if attempt.limit_s is None else self._repeating(item, attempt)
         with processes, pytest.MonkeyPatch.context() as patches, connecting_for(attempt.point):
             patches.setattr(self, "current", attempt)
-            if attempt.limit_s is not None:
-                # The traceback is not shown, and in other styles it takes longer than the run.
-                patches.setattr(item.config.option, "tbstyle", "native")
-                hooks_for = item.session.gethookproxy
-                patches.setitem(
-                    vars(item.session), "gethookproxy", lambda path: _Unreported(hooks_for(path), attempt)
-                )
-            attempt.reports = runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
+            with repeating:
+                attempt.reports = runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
         return attempt
 
-    def _limited(self) -> contextlib.AbstractContextManager[None]:
-        attempt = self.current
-        limit_s = None
-        if attempt is not None and attempt.limit_s is not None:
-            limit_s = attempt.choice.timeout_s or max(attempt.limit_s, _LEAST_FIXTURE_S)
+    @contextlib.contextmanager
+    def _repeating(self, item: pytest.Item, attempt: Attempt) -> Iterator[None]:
+        """A context for a run that leaves no trace in reports, in the cluster check or in later runs."""
+        usual_hooks = item.session.gethookproxy
+
+        def hooks_for(path: Path) -> _Unreported:
+            return _Unreported(usual_hooks(path), attempt, hides_reports=self.hides_reports)
+
+        with pytest.MonkeyPatch.context() as patches, without_checks():
+            # The traceback is not shown, and in other styles it takes longer than the run.
+            patches.setattr(item.config.option, "tbstyle", "native")
+            patches.setattr(item, "user_properties", list(item.user_properties))
+            patches.setitem(vars(item.session), "gethookproxy", hooks_for)
+            yield
+            if attempt.error is not None:
+                with self.limiting_fixtures(item, attempt):
+                    repair_fixtures(item, attempt.fixtures)
+
+    def limiting_fixtures(
+        self, item: pytest.Item, attempt: Attempt | None
+    ) -> contextlib.AbstractContextManager[None]:
+        """A context with the time limit for a setup or a teardown. Raises FixtureTookTooLongError."""
+        if attempt is None or attempt.limit_s is None:
+            return contextlib.nullcontext()
+        least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
+        limit_s = attempt.choice.timeout_s or max(attempt.limit_s, least_s)
         return ended_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
-    def pytest_runtest_setup(self) -> Generator[None, Any, None]:
+    def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang."""
-        with self._limited():
+        with self.limiting_fixtures(item, self.current):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
-    def pytest_runtest_teardown(self) -> Generator[None, Any, None]:
+    def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang, for example because they wait for a worker."""
-        with self._limited():
+        with self.limiting_fixtures(item, self.current):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -113,9 +141,14 @@ class Attempts(ChildProcessHooks):
             vars(item).pop("_excinfo", None)
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, Any, None]:
         """Note the first exception of a run. For a test of unittest, other hooks fill it in."""
         yield
+        is_normal = self.current is None or self.current.limit_s is None
+        if is_normal and call.when != "call":
+            self._fixtures_s[item.path] = max(self._fixtures_s.get(item.path, 0), call.duration)
         if self.current is not None and call.excinfo is not None:
             self.current.error = self.current.error or call.excinfo.value
 
@@ -123,18 +156,42 @@ class Attempts(ChildProcessHooks):
 class _Unreported:
     """The hooks of a test, without those by which its subtests report themselves or start the debugger."""
 
-    def __init__(self, hooks: Any, attempt: Attempt) -> None:
-        self._hooks, self._attempt = hooks, attempt
+    def __init__(self, hooks: Any, attempt: Attempt, *, hides_reports: bool) -> None:
+        self._hooks = hooks
+        self._attempt = attempt
+        self._hides_reports = hides_reports
 
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
-        if call.when != "call" or call.excinfo is None:
-            return self._hooks.pytest_runtest_makereport(item=item, call=call)
-        self._attempt.error = self._attempt.error or call.excinfo.value
-        return pytest.TestReport.from_item_and_call(item, call)
+        if call.when == "call" and call.excinfo is not None:
+            self._attempt.error = self._attempt.error or call.excinfo.value
+            return pytest.TestReport.from_item_and_call(item, call)
+        if self._hides_reports:
+            return _report_hook_without_observers(item.config)(item=item, call=call)
+        return self._hooks.pytest_runtest_makereport(item=item, call=call)
+
+    def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Any:
+        self._attempt.fixtures.append(fixturedef)
+        return self._hooks.pytest_fixture_setup(fixturedef=fixturedef, request=request)
 
     def __getattr__(self, name: str) -> Any:
         is_muted = name in ("pytest_runtest_logreport", "pytest_exception_interact")
         return (lambda **_: None) if is_muted else getattr(self._hooks, name)
+
+
+def _report_hook_without_observers(config: pytest.Config) -> Any:
+    hooks = config.hook.pytest_runtest_makereport.get_hookimpls()
+    observers = [hook.plugin for hook in hooks if not hook.function.__module__.startswith(_DECIDING_PLUGINS)]
+    return config.pluginmanager.subset_hook_caller("pytest_runtest_makereport", observers)
+
+
+@contextlib.contextmanager
+def without_checks() -> Iterator[None]:
+    """A context whose requests the running cluster checks ignore. A check that begins in it is not paused."""
+    with pytest.MonkeyPatch.context() as patches:
+        for interceptor in EVERYWHERE.interceptors:
+            if isinstance(interceptor, Checker):
+                patches.setattr(interceptor, "is_paused", True)
+        yield
 
 
 def _kept_error(item: pytest.Item) -> BaseException | None:

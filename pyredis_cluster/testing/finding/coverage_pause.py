@@ -7,16 +7,35 @@ import sys
 from collections.abc import Iterator
 from typing import Any, Final
 
+import pytest
+
 _TOOL_IDS: Final = range(6)
 _EVENTS: Final = ("PY_START", "PY_RESUME", "PY_RETURN", "LINE", "JUMP", "BRANCH_LEFT", "BRANCH_RIGHT")
+_FOR_CHILD_PROCESSES: Final = ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFIG", "COV_CORE_SOURCE")
 
 
 @contextlib.contextmanager
 def without_coverage() -> Iterator[None]:
-    """A context in which coverage.py gets no events from `sys.monitoring`, which Python 3.12 has added.
+    """A context in which coverage.py records nothing, in any thread or new child process."""
+    coverage: Any = sys.modules.get("coverage")
+    measurements = getattr(getattr(coverage, "Coverage", None), "_instances", ())
+    with pytest.MonkeyPatch.context() as patches, _without_monitoring(), contextlib.ExitStack() as stack:
+        for name in _FOR_CHILD_PROCESSES:
+            patches.delenv(name, raising=False)
+        for measurement in measurements:
+            # Other threads keep their trace functions, so the lines go to data that is never saved.
+            collector = measurement._collector
+            collector.flush_data()
+            discarded = coverage.CoverageData(no_disk=True)
+            patches.setattr(collector, "covdata", discarded)
+            stack.callback(discarded.erase)
+            stack.callback(collector.flush_data)
+        yield
 
-    Its other ways of measuring use the trace function, which the search replaces with its own.
-    """
+
+@contextlib.contextmanager
+def _without_monitoring() -> Iterator[None]:
+    """With `sys.monitoring`, coverage.py asks for each line only once, so it must not see these runs."""
     monitoring: Any = getattr(sys, "monitoring", None)
     with contextlib.ExitStack() as stack:
         for tool in _TOOL_IDS:

@@ -25,11 +25,12 @@ from pyredis_cluster.finders.report.results import Case, Results
 from pyredis_cluster.finders.report.search_report import Report
 from pyredis_cluster.finders.search import Request, Search, strict_option
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.attempts import Attempts
+from pyredis_cluster.testing.finding.attempts import Attempts, without_checks
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
+from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
@@ -67,10 +68,16 @@ class SearchHooks:
         self._tests: dict[str, Test] = {}
         self._results, self._excluded = Results(), 0
         self._report: Report | None = None
+        self._rows = FlushedRows(config)
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
         # Clients of wider fixtures stay connected, and some faults need packets.
         config.add_cleanup(partial(setattr, SHARED, "allows_direct", SHARED.allows_direct))
         SHARED.allows_direct = False
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        """Note which tests begin before a database is flushed."""
+        self._rows.note_test(item)
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
@@ -123,11 +130,12 @@ class SearchHooks:
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
         time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
         search = Search(list(self._tests.values()), request, time)
-        runs = SearchRuns(self._attempts, self._items, request, self._options.allowed_errors)
+        runs = SearchRuns(self._attempts, self._items, request, self._options.allowed_errors, self._rows)
+        self._attempts.hides_reports = True
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
-        with _without_warnings(), without_coverage():
+        with _without_warnings(), without_coverage(), without_checks(), contextlib.closing(runs):
             try:
                 at_once(search.complete_plan(runs.execute))
                 with Progress(self._config, len(search.plan)) as progress:

@@ -27,6 +27,7 @@ from pyredis_cluster.finders.search import Request
 from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
+from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.pair_runs import PairRuns
 from pyredis_cluster.testing.finding.time_limit import ended_after
 from pyredis_cluster.testing.loop_thread import SHARED
@@ -41,9 +42,16 @@ class SearchRuns:
     """Repeats `items`, which are found by their ids."""
 
     def __init__(
-        self, attempts: Attempts, items: Mapping[str, pytest.Item], request: Request, allowed: AllowedErrors
+        self,
+        attempts: Attempts,
+        items: Mapping[str, pytest.Item],
+        request: Request,
+        allowed: AllowedErrors,
+        rows: FlushedRows,
     ) -> None:
         self._attempts, self._items, self._allowed = attempts, items, allowed
+        self._rows = rows
+        self._latest: pytest.Item | None = None
         self._choice = request.choice
         self._pairs = PairRuns(self._attempt, request.caches)
         self._recovered: set[object] = set()
@@ -52,16 +60,28 @@ class SearchRuns:
     async def execute(self, trial: Trial) -> Run:
         """Make one run. An exception of our own code is propagated."""
         item = self._items[trial.test.name]
-        with contextlib.suppress(Exception):  # The tests have shown what the teardown of fixtures raises.
-            item.session._setupstate.teardown_exact(item)
+        self._tear_down_for(item)
+        self._latest = item
         if trial.calls:
             return self._pairs.run(item, trial)
         run = self._run(item, trial)
-        if run.injection.obstacle is not _SLOW_FIXTURE:
-            return run
-        if trial.point is None:
-            return self._run(item, trial)  # One stall must not exclude the test from the search.
-        return replace(run, failure=None)  # The fault has not begun, so it has caused no hang.
+        if trial.point is not None and run.injection.obstacle is _SLOW_FIXTURE:
+            return replace(run, failure=None)  # The fault has not begun, so it has caused no hang.
+        return run
+
+    def close(self) -> None:
+        """Leave the fixtures and the rows as they were after the suite."""
+        if self._latest is not None:
+            self._tear_down_for(self._latest.session)
+        self._rows.restore(None)
+
+    def _tear_down_for(self, node: pytest.Item | pytest.Session) -> None:
+        """End the latest test's fixtures that `node` does not share. The suite has reported their errors."""
+        if self._latest is None:
+            return
+        limited = self._attempts.limiting_fixtures(self._latest, Attempt(None, 0, self._choice))
+        with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
+            node.session._setupstate.teardown_exact(node)  # type: ignore[arg-type]
 
     def _run(self, item: pytest.Item, trial: Trial) -> Run:
         options = {"finds_lines": True, "is_detailed": True, "is_follow_up": trial.is_follow_up}
@@ -80,6 +100,14 @@ class SearchRuns:
         return run
 
     def _attempt(self, item: pytest.Item, attempt: Attempt) -> Attempt:
+        self._attempt_once(item, attempt)
+        has_stalled_in_setup = attempt.injector is None and isinstance(attempt.error, TookTooLong)
+        if has_stalled_in_setup and attempt.point is None:  # One stall must not exclude the whole test.
+            return self._attempt_once(item, replace(attempt, error=None))
+        return attempt
+
+    def _attempt_once(self, item: pytest.Item, attempt: Attempt) -> Attempt:
+        self._rows.restore(item)
         injector = self._attempts.run(item, attempt).injector
         for framework in frameworks.in_use():
             framework.clean_up()

@@ -1,0 +1,138 @@
+"""Gives a repeated Django test the rows that a later, transactional test has flushed."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+
+Rows = dict[Any, list[tuple[Any, ...]]]
+"""The rows of each model's table."""
+
+
+@dataclass(slots=True)
+class _Database:
+    """A test database that the suite flushes."""
+
+    first_rows: Rows
+    early_tests: frozenset[pytest.Item]
+    """The tests that began before the first flush."""
+    last_rows: Rows | None = None
+    """The rows that the suite has left. None until the search replaces them."""
+    has_first_rows: bool = False
+
+
+class FlushedRows:
+    """Transactional tests run last, because their flush removes the rows of migrations and session fixtures.
+
+    Only databases that the suite itself flushes are written. No model is saved, so no signal is sent.
+    """
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._begun: set[pytest.Item] = set()
+        self._databases: dict[str, _Database] = {}
+        self._is_watching = False
+
+    def note_test(self, item: pytest.Item) -> None:
+        """Call this before the setup of each test."""
+        self._begun.add(item)
+        if not self._is_watching and "django.db" in sys.modules:
+            self._is_watching = True
+            self._watch_transactional_tests()
+
+    def _watch_transactional_tests(self) -> None:
+        case_class = importlib.import_module("django.test").TransactionTestCase
+        usual = vars(case_class)["_fixture_setup"]
+
+        def set_up(case: Any) -> None:
+            for alias in case._databases_names(include_mirrors=False):
+                self._expect_flush(alias)
+            getattr(usual, "__func__", usual)(case)
+
+        patches = pytest.MonkeyPatch()
+        self._config.add_cleanup(patches.undo)
+        is_of_class = isinstance(usual, classmethod)  # since Django 5.2
+        patches.setattr(case_class, "_fixture_setup", classmethod(set_up) if is_of_class else set_up)
+
+    def _expect_flush(self, alias: str) -> None:
+        if alias in self._databases:
+            self._databases[alias].has_first_rows = False
+            return
+        try:
+            self._databases[alias] = _Database(_read(alias), frozenset(self._begun))
+        except Exception:  # The user's run must not fail because of the search.
+            self._databases[alias] = _Database({}, frozenset())
+
+    def restore(self, item: pytest.Item | None) -> None:
+        """Write the rows that a test had in its first run, or with None those that the suite has left."""
+        for alias, database in self._databases.items():
+            is_early = item in database.early_tests
+            if is_early == database.has_first_rows:
+                continue
+            database.has_first_rows = is_early
+            # A failure is rolled back. The tests that need the rows are then listed as not repeatable.
+            with self._unblocked(), contextlib.suppress(Exception):
+                if database.last_rows is None:
+                    database.last_rows = _read(alias)
+                _write(alias, database.first_rows if is_early else database.last_rows)
+
+    @contextlib.contextmanager
+    def _unblocked(self) -> Iterator[None]:
+        """pytest-django forbids queries between tests."""
+        plugin = sys.modules.get("pytest_django.plugin")
+        blocker = getattr(plugin, "_blocking_manager", None)  # in older releases
+        if key := getattr(plugin, "blocking_manager_key", None):
+            blocker = self._config.stash.get(key, None)
+        with blocker.unblock() if blocker else contextlib.nullcontext():
+            yield
+
+
+def _stored_fields(model: Any) -> list[Any]:
+    return [field for field in model._meta.local_concrete_fields if not getattr(field, "generated", False)]
+
+
+def _read(alias: str) -> Rows:
+    """Read the tables that Django flushes."""
+    db = sys.modules["django.db"]
+    tables = db.connections[alias].introspection.django_table_names(only_existing=True, include_views=False)
+    rows: Rows = {}
+    for model in sys.modules["django.apps"].apps.get_models(include_auto_created=True):
+        if model._meta.db_table in tables and model._meta.managed and not model._meta.proxy:
+            names = [field.attname for field in _stored_fields(model)]
+            rows[model] = list(db.models.QuerySet(model, using=alias).order_by().values_list(*names))
+    return rows
+
+
+def _write(alias: str, rows: Rows) -> None:
+    """Replace the content of the tables in one transaction."""
+    db = sys.modules["django.db"]
+    connection = db.connections[alias]
+    style = importlib.import_module("django.core.management.color").no_style()
+    tables = [model._meta.db_table for model in rows]
+    with db.transaction.atomic(alias), connection.cursor() as cursor:
+        for statement in connection.ops.sql_flush(style, tables):
+            cursor.execute(statement)
+        with connection.constraint_checks_disabled():
+            for model, its_rows in rows.items():
+                _insert(cursor, model, its_rows)
+        for statement in connection.ops.sequence_reset_sql(style, list(rows)):
+            cursor.execute(statement)
+    if content_types := sys.modules.get("django.contrib.contenttypes.models"):
+        content_types.ContentType.objects.clear_cache()  # A flush gives them new ids.
+
+
+def _insert(cursor: Any, model: Any, rows: list[tuple[Any, ...]]) -> None:
+    quote = cursor.db.ops.quote_name
+    fields = _stored_fields(model)
+    columns = ", ".join(quote(field.column) for field in fields)
+    placeholders = ", ".join("%s" for _ in fields)
+    statement = f"INSERT INTO {quote(model._meta.db_table)} ({columns}) VALUES ({placeholders})"
+    for row in rows:
+        values = [field.get_db_prep_save(value, cursor.db) for field, value in zip(fields, row, strict=True)]
+        cursor.execute(statement, values)
