@@ -26,7 +26,7 @@ jobs:
           - full long
           - full oldest pythons benchmarks
           - full windows page
-          - full redis-suite known-bugs
+          - full redis-suite known-bugs databases
           - full clients applications
     steps:
       - uses: actions/checkout@v4

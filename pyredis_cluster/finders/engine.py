@@ -136,11 +136,11 @@ class Engine(ABC, Generic[_S]):
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
         self.tally.tried += 1
-        self.tally.checked.update((each, step.point.fault.kind) for each in step.functions)
+        self.tally.checked.update((each, step.point.fault.kind) for each in step.subjects)
 
     def _count_not_reached(self, step: Step, obstacle: Obstacle) -> None:
         self.tally.not_reached[obstacle.reason] += 1
-        self.tally.skip(step.functions, step.point.fault.kind, obstacle)
+        self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
     async def _confirm(self, suspect: _S, step: Step, execute: Execute) -> None:
         if (await self.control(step.test, execute)).failure is not None:

@@ -18,6 +18,10 @@ NOT_SERIAL: Final = Obstacle(
     "their two calls fail or hang even one after the other",
     "They may depend on their thread, or on state outside Redis. Check them with try_interleavings.",
 )
+_DIVERGED: Final = Obstacle(
+    "their calls no longer do the same when they are repeated",
+    "They may use up state outside Redis, such as a row. Check them with try_interleavings.",
+)
 _STUCK: Final = Obstacle(
     "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
 )
@@ -87,3 +91,10 @@ def _check_serial(play: Play, first: int, usual: Call | None) -> None:
         raise NotReachedError(NOT_SERIAL)
     if play.schedule.has_stragglers:
         raise NotReachedError(_STRAGGLERS)
+    if usual is not None and not _commands_of(usual) <= _commands_of(call):
+        raise NotReachedError(_DIVERGED)
+
+
+def _commands_of(call: Call) -> set[str]:
+    """The commands that a call has sent for keys. Only a first run may have to send the text of a script."""
+    return {sent.command.replace("evalsha", "eval") for sent in call.requests if sent.keys}

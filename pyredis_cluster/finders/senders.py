@@ -24,6 +24,7 @@ Stack = list[FrameType]
 _DETACHED: Final = frozenset({"coredis", "glide"})
 """The libraries in which a caller waits for a future, and does not hold its connection."""
 _LOOP_METHODS: Final = ("run", "run_forever")
+_RUNNING_METHODS: Final = frozenset({"run_until_complete", "run_forever"})
 _HOLDERS: Final = ("_sock", "_writer", "_transport")
 """The attributes in which the connection objects of client libraries keep their sockets."""
 _UNIX_PORT: Final = "0"
@@ -137,8 +138,19 @@ def _generator_behind(awaited: object) -> Any:
 
 def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
     found = [_self_of(frame) for stack in threads for frame in stack[-1:]]
+    if "uvloop" in sys.modules:
+        found += [each for stack in threads for frame in stack for each in _near_compiled_loop(frame)]
     loops = [vars(each).get("_loop") if isinstance(each, asyncio.Runner) else each for each in found]
     return {each for each in loops if isinstance(each, asyncio.AbstractEventLoop)}
+
+
+def _near_compiled_loop(frame: FrameType) -> list[object]:
+    """The loops and runners of a frame that may run uvloop, whose own methods have no frames."""
+    if _RUNNING_METHODS.isdisjoint(frame.f_code.co_names):
+        return []
+    names = dict(frame.f_locals)
+    values = [*names.values(), *getattr(names.get("self"), "__dict__", {}).values()]
+    return [each for each in values if issubclass(type(each), asyncio.AbstractEventLoop | asyncio.Runner)]
 
 
 def _self_of(frame: FrameType) -> object:

@@ -150,7 +150,7 @@ FINDER_ROOMS = (
     ("names", "race_search", "search", "strict"),
     ("cluster_check", "engine"),
     ("report",),
-    ("judge",),
+    ("guard", "judge"),
     ("inject",),
     ("plan",),
     ("baseline", "record", "remote_callers"),

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, Final
 
+from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.values import Response, Value, value_of
 
 Outcome = tuple[Value, BaseException | None]
 """The result of a call, and any exception of the application that the framework has caught."""
 ThreadSetUp = Callable[[], contextlib.AbstractContextManager[object]]
+NO_ROW_LOCKS: Final = Obstacle(
+    "their row locks have no effect in this test",
+    "Use Django's TransactionTestCase and a database with select_for_update, or try_interleavings.",
+)
 
 
 class Framework:

@@ -7,16 +7,17 @@ import contextlib
 import copy
 import sys
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.frameworks.base import Framework, Outcome, ThreadSetUp, http_outcome
-from pyredis_cluster.finders.points import NotReachedError, Obstacle
-
-_NO_ROW_LOCKS: Final = Obstacle(
-    "their row locks have no effect in this test",
-    "Use a TransactionTestCase, and a database that supports select_for_update.",
+from pyredis_cluster.finders.frameworks.base import (
+    NO_ROW_LOCKS,
+    Framework,
+    Outcome,
+    ThreadSetUp,
+    http_outcome,
 )
+from pyredis_cluster.finders.points import NotReachedError
 
 
 class Django(Framework):
@@ -67,4 +68,4 @@ class Django(Framework):
                 undoing.callback(each.set_rollback, True)
             yield connected
         if any(each in shared or not each.features.has_select_for_update for each in locked):
-            raise NotReachedError(_NO_ROW_LOCKS)
+            raise NotReachedError(NO_ROW_LOCKS)

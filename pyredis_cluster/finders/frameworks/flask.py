@@ -6,7 +6,8 @@ import contextlib
 import contextvars
 import copy
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 from unittest.mock import patch
 
@@ -48,7 +49,38 @@ class Flask(Framework):
             for variable, value in contextvars.copy_context().items():
                 if not variable.name.startswith(("flask.", "local_storage")):
                     context.run(variable.set, value)
-            return context.run(usual_open, twin, *args, **options)
+            request = partial(usual_open, twin, *args, **options)
+            return context.run(_with_globals, client.application, _globals_of(client), request)
 
         with patch.object(kind, "open", open_alone):
             yield contextlib.nullcontext
+
+
+def _globals_of(client: Any) -> dict[str, Any]:
+    """The content of `flask.g`, if the test has pushed a context of the client's application."""
+    flask = sys.modules["flask"]
+    if not flask.has_app_context() or flask.current_app._get_current_object() is not client.application:
+        return {}
+    # `with client` keeps the context of the last request, which the next request does not get.
+    if client.preserve_context and flask.has_request_context() and not _is_pushed_by_test(flask):
+        return {}
+    return dict(vars(flask.g._get_current_object()))
+
+
+def _is_pushed_by_test(flask: Any) -> bool:
+    """Whether the application context that a client has kept was pushed before the request, too."""
+    context = vars(flask.globals).get("app_ctx")
+    return len(getattr(context, "_cv_tokens", ())) > 1
+
+
+def _with_globals(application: Any, values: dict[str, Any], request: Callable[[], Any]) -> Any:
+    """Make a request in a new application context, whose `flask.g` begins with these values."""
+    if not values:
+        return request()
+    with application.app_context() as context:
+        vars(context.g).update(values)
+        try:
+            return request()
+        finally:
+            for name in values:  # The teardown of this context must not close what the test still uses.
+                context.g.pop(name, None)

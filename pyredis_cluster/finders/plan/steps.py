@@ -60,6 +60,14 @@ class Step(NamedTuple):
             self.function
         }
 
+    @property
+    def subjects(self) -> set[str]:
+        """Its `functions`, and for two different calls their pair: each alone may have been checked."""
+        names = sorted({function_of(call.requests[-1]) for call in self.calls})
+        if len(names) < 2:
+            return self.functions
+        return {*self.functions, " with ".join(names)}
+
 
 def function_of(sent: Sent) -> str:
     """The function that has sent a request, or else the shape of the request."""

@@ -177,6 +177,9 @@ class Tracer:
             self.running.append(span)
         return _Watch(self, span).enter()
 
+    def note_end(self, span: Span, frame: FrameType) -> None:
+        """Called when the frame of a span has returned or raised."""
+
 
 def _is_wrapped_command(frame: FrameType) -> bool:
     """A project's wrapper of `execute_command` runs within an operation, but may handle its errors."""
@@ -226,6 +229,7 @@ class _Watch:
             error, self._error = None if instruction.startswith("RETURN") else self._error, None
             if self.tracer.is_on:
                 self._end(value, error)
+                self.tracer.note_end(self.span, frame)
         elif not facts["is_async"] or type(value).__name__ == "async_generator_wrapped_value":
             _CURRENT.set(self._outer)
             self._has_yielded = True

@@ -4,19 +4,41 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, NamedTuple
 
 import pytest
 from _pytest.debugging import post_mortem
 
 from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.guard.boundary import Boundary
+from pyredis_cluster.finders.guard.guard import Guard
+from pyredis_cluster.finders.guard.rehearsal import CallId, Rehearsal
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.plan.steps import Test
+from pyredis_cluster.finders.points import DIFFERING, Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.texts import quoted
+from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding.attempts import Attempt
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
+from pyredis_cluster.testing.finding.django_tests import flushes_database
+
+_NOT_REHEARSED: Final = Obstacle(
+    "their tests fail while the search watches their effects",
+    "They may depend on timing. Check them with try_interleavings.",
+)
+
+
+class _Permissions(NamedTuple):
+    """The result of a rehearsal. A call may be repeated if its obstacle is None."""
+
+    obstacles: dict[CallId, Obstacle | None]
+    allows_sql_writes: bool
 
 
 class PairRuns:
@@ -26,37 +48,72 @@ class PairRuns:
         self._attempt = attempt
         self._caches = caches
         self._has_debugged = False
+        self._permissions: dict[Test, _Permissions] = {}
 
     def run(self, item: pytest.Item, trial: Trial) -> Run:
         """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
+        began_s = real_time.monotonic()
+        run = self._run_if_safe(item, trial)
+        return replace(run, duration_s=real_time.monotonic() - began_s, passwords=trial.test.run.passwords)
+
+    def _run_if_safe(self, item: pytest.Item, trial: Trial) -> Run:
+        if trial.test not in self._permissions:
+            self._permissions[trial.test] = self._rehearse(item, trial)
+        obstacles, allows_sql_writes = self._permissions[trial.test]
+        for call in trial.calls:
+            if obstacle := obstacles.get((call.place, call.occurrence), DIFFERING):
+                return Run(injection=Injection(trial.point, obstacle=obstacle))
+
+        refusals: list[Obstacle] = []
+        boundary = Boundary(refusals.append, _scratch_of(item))
+        guard = Guard(boundary, is_flushed=flushes_database(item), allows_sql_writes=allows_sql_writes)
+        with guard.installed():
+            pair = self._search(item, trial, guard)
+        if refusals:  # A call that was ended by force proves nothing.
+            return Run(injection=Injection(trial.point, obstacle=refusals[0]))
+        hit = None if pair.obstacle and not pair.overlaps else trial.calls[0].requests[0]
+        return Run(injection=Injection(trial.point, hit, pair.obstacle), overlaps=pair.overlaps)
+
+    def _rehearse(self, item: pytest.Item, trial: Trial) -> _Permissions:
+        """Run the test without extra calls, and watch its effects."""
+        rehearsal = Rehearsal()
+        guard = Guard(Boundary(rehearsal.note_effect, _scratch_of(item)), is_flushed=flushes_database(item))
+
+        @contextlib.contextmanager
+        def watching(*_: object) -> Iterator[None]:
+            with rehearsal.tracing(), guard.observing():
+                yield
+
+        with guard.installed():
+            attempt = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching))
+        obstacles = rehearsal.obstacles()
+        if attempt.error is not None:  # The rest of the test was not seen.
+            obstacles = {call: obstacle or _NOT_REHEARSED for call, obstacle in obstacles.items()}
+        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback)
+
+    def _search(self, item: pytest.Item, trial: Trial, guard: Guard) -> PairTracer:
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-        pair, passwords = (
-            PairTracer(trial.calls, self._caches, keeps_stack=keeps_stack),
-            trial.test.run.passwords,
-        )
+        pair = PairTracer(trial.calls, self._caches, guard, keeps_stack=keeps_stack)
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
             with pair.tracing():
                 yield
             if pair.stopped:
-                (race, stop), self._has_debugged = pair.stopped, True
+                race, stop = pair.stopped
+                self._has_debugged = True
                 _debug(item.config, quoted(trial.test.run, race_text(race)), stop)
 
-        duration_s = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching)).run.duration_s
+        self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching))
         if pair.own_error is not None:
             raise pair.own_error
-        injection = Injection(
-            trial.point,
-            None if pair.obstacle and not pair.overlaps else trial.calls[0].requests[0],
-            pair.obstacle,
-        )
-        return Run(
-            injection=injection,
-            duration_s=duration_s,
-            passwords=passwords,
-            overlaps=pair.overlaps,
-        )
+        return pair
+
+
+def _scratch_of(item: pytest.Item) -> Path | None:
+    """The folder that holds `tmp_path`; None if that plugin is off."""
+    factory = getattr(item.config, "_tmp_path_factory", None)
+    return factory.getbasetemp() if factory is not None else None
 
 
 def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:

@@ -1,0 +1,1 @@
+"""Keeps the extra calls of the search within their test. `guard.py` has the rules."""

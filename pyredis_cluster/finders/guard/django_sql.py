@@ -1,0 +1,77 @@
+"""Notices when Django is about to write rows that would outlast the test."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Iterator
+from typing import Any
+from unittest.mock import patch
+
+from pyredis_cluster.finders.guard.boundary import Boundary, Phase
+from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_temporary_sqlite
+
+
+class DjangoWatch:
+    """Writes are safe in a transaction that is not committed, and in a test that `is_flushed` at its end."""
+
+    def __init__(self, boundary: Boundary, *, is_flushed: bool) -> None:
+        self._boundary = boundary
+        self._is_flushed = is_flushed
+        self._written: set[object] = set()
+        """The connections on which the test has written."""
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """A context in which all connections are watched."""
+        if "django.db.backends.base.base" not in sys.modules:
+            yield
+            return
+        connections = sys.modules["django.db.backends.base.base"].BaseDatabaseWrapper
+        cursors = sys.modules["django.db.backends.utils"].CursorWrapper
+        usual_execute = cursors._execute_with_wrappers
+        usual_callproc = cursors.callproc
+        usual_commit = connections.commit
+
+        def execute(cursor: Any, sql: object, *args: Any, **options: Any) -> Any:
+            self._executes(cursor.db, Statement.of(str(sql)))
+            return usual_execute(cursor, sql, *args, **options)
+
+        def callproc(cursor: Any, *args: Any, **options: Any) -> Any:
+            self._executes(cursor.db, Statement.OTHER)
+            return usual_callproc(cursor, *args, **options)
+
+        def commit(connection: Any) -> None:
+            self._commits(connection)
+            usual_commit(connection)
+
+        with (
+            patch.multiple(cursors, _execute_with_wrappers=execute, callproc=callproc),
+            patch.object(connections, "commit", commit),
+        ):
+            yield
+
+    def _executes(self, connection: Any, statement: Statement) -> None:
+        if (
+            not self._boundary.is_watched
+            or statement is Statement.HARMLESS
+            or self._is_disposable(connection)
+        ):
+            return
+        if statement is Statement.WRITE and connection.in_atomic_block:
+            self._written.add(connection)
+        else:
+            self._boundary.cross(NOT_ROLLED_BACK)
+
+    def _commits(self, connection: Any) -> None:
+        if not self._boundary.is_watched or connection not in self._written:
+            return
+        if self._boundary.phase is Phase.EXTRA_CALLS:
+            connection.rollback()  # With some drivers, the return to autocommit would commit the writes.
+        self._boundary.cross(NOT_ROLLED_BACK)
+
+    def _is_disposable(self, connection: Any) -> bool:
+        if self._is_flushed:
+            return True
+        name = str(connection.settings_dict["NAME"])
+        return connection.vendor == "sqlite" and is_temporary_sqlite(name, self._boundary)

@@ -1,0 +1,100 @@
+"""Notices when code is about to change a file, or to start or signal a process."""
+
+from __future__ import annotations
+
+import io
+import os
+import stat
+from collections.abc import Callable
+from typing import Any, Final
+
+from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by
+from pyredis_cluster.finders.points import Obstacle
+
+WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate"})
+
+_PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
+_FILES: Final = Obstacle(
+    "their tests change files that are not temporary",
+    "Let the test put these files in tmp_path, or check them with try_interleavings.",
+)
+_WRITING_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
+_PROCESS_EVENTS: Final = (
+    *("subprocess.Popen", "os.system", "os.fork", "os.forkpty", "os.exec", "os.spawn", "os.posix_spawn"),
+    *("os.killpg", "os.startfile", "_winapi.CreateProcess"),
+)
+_PATH_EVENTS: Final = ("os.chmod", "os.chown", "os.truncate", "os.utime", "shutil.rmtree")
+"""The audit events whose first argument is the path that changes."""
+_LAST_STANDARD_FD: Final = 2
+
+
+class FileWatch:
+    """`handlers` has a function for each audit event that matters, which gets the event's arguments."""
+
+    def __init__(self, boundary: Boundary) -> None:
+        self._boundary = boundary
+        self.handlers: dict[str, Callable[..., None]] = {
+            **dict.fromkeys(_PROCESS_EVENTS, self._uses_process),
+            **dict.fromkeys(_PATH_EVENTS, self._changes),
+            **dict.fromkeys(("os.remove", "os.rmdir"), self._removes),
+            **dict.fromkeys(("os.rename", "os.link", "os.symlink"), self._changes_both),
+            **dict.fromkeys(("tempfile.mkstemp", "tempfile.mkdtemp"), self._makes_temporary),
+            "open": self._opens,
+            "os.mkdir": self._makes_folder,
+            "os.kill": self._signals,
+        }
+
+    def writes_to(self, file: object) -> None:
+        """Check the object of one of the `WRITING_METHODS`, which may have been opened long ago."""
+        if file is os.write.__self__:  # type: ignore[attr-defined]
+            self._writes_to_descriptor()
+        if not isinstance(file, io.IOBase):
+            return
+        buffer = getattr(file, "buffer", file)
+        raw = getattr(buffer, "raw", buffer)
+        if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
+            return
+        if not stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode):
+            self._changes(raw.name)
+        elif not is_called_by("logging", "_pytest._io", "execnet"):
+            self._uses_process()
+
+    def _writes_to_descriptor(self) -> None:
+        # The arguments of `os.write` cannot be seen, so its file may be any.
+        if not is_called_by("pyredis_cluster.server", "tempfile"):
+            self._boundary.cross(_FILES)
+
+    def _opens(self, path: Any, mode: object, flags: int) -> None:
+        # `tempfile` opens the folder in which it then creates its file.
+        if flags & _WRITING_FLAGS and not os.path.isdir(path):
+            self._changes(path)
+
+    def _makes_folder(self, path: Any, *_: object) -> None:
+        if not os.path.exists(path):
+            self._changes(path)
+
+    def _makes_temporary(self, path: Any) -> None:
+        if self._boundary.is_in_system_folder(os.fsdecode(path)):
+            self._boundary.add_temporary(os.fsdecode(path))
+
+    def _removes(self, path: Any, folder_fd: int) -> None:
+        # `rmtree` removes by relative names, and its folder was checked.
+        if folder_fd < 0 or not is_called_by("shutil"):
+            self._changes(path)
+
+    def _changes_both(self, source: Any, target: Any, *_: object) -> None:
+        self._changes(source)
+        self._changes(target)
+
+    def _changes(self, path: Any, *_: object) -> None:
+        if isinstance(path, int) or self._boundary.is_temporary(os.fsdecode(path)):
+            return
+        if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
+            self._boundary.cross(_FILES)
+
+    def _signals(self, pid: int, number: int) -> None:
+        if number != 0 and pid != os.getpid():
+            self._uses_process()
+
+    def _uses_process(self, *_: object) -> None:
+        self._boundary.cross(_PROCESSES)

@@ -1,0 +1,162 @@
+"""Notices when code is about to reach a server outside the test's process."""
+
+from __future__ import annotations
+
+import _socket
+import contextlib
+import gc
+import ipaddress
+import os
+import socket
+import ssl
+import stat
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any, Final, NamedTuple
+from unittest.mock import patch
+
+from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by
+from pyredis_cluster.finders.guard.sql import ORMS, is_of_driver
+from pyredis_cluster.finders.points import Obstacle
+
+_DESCRIPTORS: Final = "/dev/fd"
+_LAST_STANDARD_FD: Final = 2
+
+
+class _OpenSocket(NamedTuple):
+    """A socket of this process. Without a connection, its `peer` is None."""
+
+    fd: int
+    address: Any
+    peer: Any
+
+
+class NetworkWatch:
+    """`handlers` has a function for each audit event that matters, which gets the event's arguments."""
+
+    def __init__(self, boundary: Boundary) -> None:
+        self._boundary = boundary
+        self._own_ends: set[object] = set()
+        """The ports and paths that sockets of this process have had."""
+        self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(
+            ("socket.connect", "socket.sendto", "socket.sendmsg"), self._uses
+        )
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """A context that also watches what has no audit event: open connections, and those of uvloop."""
+        with contextlib.ExitStack() as patches:
+            for kind, name in ((socket.socket, "send"), (socket.socket, "sendall"), (ssl.SSLSocket, "send")):
+                if hasattr(kind, name):  # A plugin may have replaced the class.
+                    patches.enter_context(patch.object(kind, name, self._checking_peer(getattr(kind, name))))
+            if uvloop := sys.modules.get("uvloop"):
+                patches.enter_context(self._watching_loops(uvloop.Loop))
+            yield
+
+    def _checking_peer(self, send: Any) -> Any:
+        def checked(sender: socket.socket, *args: Any, **options: Any) -> Any:
+            self._uses(sender)
+            return send(sender, *args, **options)
+
+        return checked
+
+    def _watching_loops(self, kind: Any) -> contextlib.AbstractContextManager[object]:
+        create_connection = kind.create_connection
+
+        def checked(loop: Any, factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
+            if host and port:
+                self._reaches((host, int(port)))
+            return create_connection(loop, factory, host, port, **options)
+
+        return patch.object(kind, "create_connection", checked)
+
+    def _uses(self, sender: socket.socket, address: Any = None) -> None:
+        self._reaches(address or _peer_of(sender))
+
+    def _reaches(self, address: Any) -> None:
+        if not self._boundary.is_watched or self._is_own(address):
+            return
+        if not is_called_by("pyredis_cluster.server", *ORMS):
+            self._boundary.cross(Obstacle(f"their tests use the server at {_text_of(address)}", MOCK_IT))
+
+    def _is_own(self, address: Any) -> bool:
+        """Whether a socket of this process has that address. The ends of a socket pair have none."""
+        if not address:
+            return True
+        if isinstance(address, tuple) and not _is_this_host(address[0]):
+            return False
+        if _end_of(address) not in self._own_ends:
+            self._own_ends.update(_end_of(each.address) for each in _open_sockets())
+        return _end_of(address) in self._own_ends
+
+    def unwatched_connection(self) -> Obstacle | None:
+        """The obstacle if compiled code has a TCP connection to the outside, whose use cannot be seen."""
+        peers = {
+            each.fd: each.peer
+            for each in _open_sockets()
+            if isinstance(each.peer, tuple) and not self._is_own(each.peer)
+        }
+        if not peers:
+            return None
+        for fd in sorted(peers.keys() - _watched_descriptors()):
+            return Obstacle(f"compiled code has a connection to {_text_of(peers[fd])}", MOCK_IT)
+        return None
+
+
+def _open_sockets() -> Iterator[_OpenSocket]:
+    descriptors = (
+        map(int, os.listdir(_DESCRIPTORS)) if os.path.isdir(_DESCRIPTORS) else _watched_descriptors()
+    )
+    for fd in descriptors:
+        with contextlib.suppress(OSError, ValueError):  # It was closed meanwhile.
+            if sys.platform == "win32" or (fd > _LAST_STANDARD_FD and stat.S_ISSOCK(os.fstat(fd).st_mode)):
+                yield _describe(fd)
+
+
+def _describe(fd: int) -> _OpenSocket:
+    was_blocking = sys.platform != "win32" and os.get_blocking(fd)
+    borrowed = _socket.socket(fileno=fd)
+    try:
+        if was_blocking and socket.getdefaulttimeout() is not None:  # That has changed the socket's mode.
+            borrowed.setblocking(True)
+        return _OpenSocket(fd, borrowed.getsockname(), _peer_of(borrowed))
+    finally:
+        borrowed.detach()
+
+
+def _watched_descriptors() -> set[int]:
+    """The descriptors of Python's sockets, and of the connections of SQL drivers. O(objects)."""
+    objects = gc.get_objects()
+    kinds = {
+        kind for kind in set(map(type, objects)) if issubclass(kind, _socket.socket) or is_of_driver(kind)
+    }
+    descriptors = set()
+    for each in objects:
+        if type(each) in kinds:
+            with contextlib.suppress(Exception):  # It is closed, or no connection.
+                descriptors.add(each.fileno())
+    return descriptors
+
+
+def _peer_of(sender: _socket.socket) -> Any:
+    try:
+        return sender.getpeername()
+    except OSError:
+        return None
+
+
+def _is_this_host(host: str) -> bool:
+    try:
+        address = ipaddress.ip_address(host)
+    except ValueError:
+        return host in ("", "localhost")
+    address = getattr(address, "ipv4_mapped", None) or address
+    return address.is_loopback or address.is_unspecified
+
+
+def _end_of(address: Any) -> object:
+    return address[1] if isinstance(address, tuple) else address
+
+
+def _text_of(address: Any) -> str:
+    return f"{address[0]}:{address[1]}" if isinstance(address, tuple) else os.fsdecode(address)

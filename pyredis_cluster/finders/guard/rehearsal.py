@@ -1,0 +1,83 @@
+"""Finds out from an ordinary run of a test which of its calls may be repeated."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import threading
+from collections.abc import Iterator
+from types import FrameType
+from typing import Any, Final
+from unittest.mock import patch
+
+from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.project import PROJECT, Place, Role
+from pyredis_cluster.finders.record.spans import Span
+from pyredis_cluster.finders.record.tracer import Tracer
+from pyredis_cluster.finders.senders import frames_from
+
+CallId = tuple[Place | None, int]
+"""The `place` and the `occurrence` of a call, which are the same in each run."""
+
+_BACKGROUND: Final = Obstacle(
+    "their calls leave work running in the background", "Add a test that calls the function of that work."
+)
+
+
+class Rehearsal(Tracer):
+    """Charges each outside effect to all calls that have begun before it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.notes_errors = False
+        self._spans: list[Span] = []
+        self._effects: list[Obstacle] = []
+        """The first effect since the start of each span. The latest spans may have none yet."""
+
+    @contextlib.contextmanager
+    def tracing(self) -> Iterator[None]:
+        def start(timer: threading.Timer) -> None:
+            # A timer that the test cancels runs no code, but those of extra calls would not be cancelled.
+            self.note_effect(_BACKGROUND)
+            threading.Thread.start(timer)
+
+        with super().tracing(), patch.object(threading.Timer, "start", start):
+            yield
+
+    def watch(self, span: Span, frame: FrameType) -> Any:
+        if span.role is not Role.CLIENT:
+            self._spans.append(span)
+        return super().watch(span, frame)
+
+    def note_effect(self, effect: Obstacle) -> None:
+        """Note an effect that the present thread is about to have."""
+        if self.is_on and not self.running and _is_in_test_itself():
+            return
+        self._effects += [effect] * (len(self._spans) - len(self._effects))
+
+    def obstacles(self) -> dict[CallId, Obstacle | None]:
+        """For each call of the run, why it must not be repeated; None if it may."""
+        found: dict[Span, Obstacle] = dict(zip(self._spans, self._effects, strict=False))
+        for span in self._spans:
+            for starter in _outlived_by(span):
+                found.setdefault(starter, _BACKGROUND)
+        return {(span.place, span.facts["occurrence"]): found.get(span) for span in self._spans}
+
+
+def _is_in_test_itself() -> bool:
+    """Whether a test function is running, with nothing but the standard library below it."""
+    for frame in frames_from(sys._getframe(1)):
+        if (role := PROJECT.role_of(frame)) is not Role.MACHINERY:
+            return role is Role.TEST
+    return False
+
+
+def _outlived_by(span: Span) -> Iterator[Span]:
+    """The spans that have started the user's code of `span` in a thread or task, and ended before it."""
+    if not span.is_users:
+        return
+    outer = span.parent
+    while outer is not None:
+        if outer.runner != span.runner and outer.ended < span.ended:
+            yield outer
+        outer = outer.parent

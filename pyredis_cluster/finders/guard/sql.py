@@ -1,0 +1,95 @@
+"""Recognizes SQL drivers and statements.
+
+A driver's statements cannot be seen, so any use of one is an effect. Django and SQLAlchemy show theirs.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from enum import Enum, auto
+from typing import Any, Final
+
+from pyredis_cluster.finders.guard.boundary import Boundary, is_called_by
+from pyredis_cluster.finders.points import Obstacle
+
+ORMS: Final = ("django.db.backends", "sqlalchemy")
+"""The packages whose use of a driver is watched statement by statement."""
+DRIVER_METHODS: Final = frozenset(
+    {"execute", "executemany", "executescript", "callproc", "commit", "copy", "copy_from", "copy_expert"}
+)
+NOT_ROLLED_BACK: Final = Obstacle(
+    "their SQL writes may outlast the test",
+    "Run the test in one transaction that is rolled back, or check them with try_interleavings.",
+)
+_UNSEEN: Final = Obstacle(
+    "their tests use a SQL driver without Django or SQLAlchemy", "Check them with try_interleavings."
+)
+_FIRST_WORD: Final = re.compile(r"(?:[\s(]|/\*.*?\*/|--[^\n]*\n)*+(\w*)", re.DOTALL)
+_SECOND_STATEMENT: Final = re.compile(r";\s*\w")
+_HIDDEN_WRITE: Final = re.compile(r"\b(INTO|UPDATE|DELETE|FOR SHARE)\b", re.IGNORECASE)
+
+
+class Statement(Enum):
+    """What a SQL statement can do."""
+
+    HARMLESS = auto()
+    WRITE = auto()
+    """It changes or locks rows, which a rollback undoes."""
+    OTHER = auto()
+    """It may end the transaction, as COMMIT does, and in some databases any change of the schema."""
+
+    @classmethod
+    def of(cls, text: str) -> Statement:
+        """Classify a statement."""
+        verb = verb_of(text)
+        if _SECOND_STATEMENT.search(text):
+            return cls.OTHER
+        if verb in ("SELECT", "WITH"):
+            return cls.WRITE if _HIDDEN_WRITE.search(text) else cls.HARMLESS
+        if verb in ("INSERT", "UPDATE", "DELETE", "REPLACE", "MERGE"):
+            return cls.WRITE
+        if verb in ("BEGIN", "SAVEPOINT", "RELEASE", "ROLLBACK", "SET", "SHOW", "PRAGMA"):
+            return cls.HARMLESS
+        return cls.OTHER
+
+
+def verb_of(statement: str) -> str:
+    """The first word of a statement, in upper case."""
+    found = _FIRST_WORD.match(statement)
+    return found[1].upper() if found else ""
+
+
+def is_driver(package: str) -> bool:
+    """Whether a package is a SQL driver. PEP 249 requires each to have `paramstyle`."""
+    return "paramstyle" in getattr(sys.modules.get(package), "__dict__", ())
+
+
+def is_of_driver(kind: type) -> bool:
+    """Whether a class, or one of its bases, belongs to a SQL driver."""
+    modules = (getattr(base, "__module__", "") for base in type.mro(kind))
+    return any(is_driver(str(module).partition(".")[0]) for module in modules)
+
+
+def is_temporary_sqlite(name: str, boundary: Boundary) -> bool:
+    """Whether the SQLite database with this name is in memory, or in a temporary file."""
+    return not name or ":memory:" in name or "mode=memory" in name or boundary.is_temporary(name)
+
+
+def check_driver_call(receiver: object, boundary: Boundary) -> None:
+    """Report a call of one of the `DRIVER_METHODS` on a driver's connection or cursor."""
+    if is_called_by(*ORMS, "coverage") or _is_of_temporary_sqlite(receiver, boundary):
+        return
+    boundary.cross(_UNSEEN)
+
+
+def _is_of_temporary_sqlite(receiver: Any, boundary: Boundary) -> bool:
+    sqlite3 = sys.modules.get("sqlite3")
+    if sqlite3 is None or not isinstance(receiver, (sqlite3.Connection, sqlite3.Cursor)):
+        return False
+    try:
+        cursor = sqlite3.Cursor(getattr(receiver, "connection", receiver))
+        databases = cursor.execute("PRAGMA database_list").fetchall()
+    except sqlite3.Error as error:
+        return isinstance(error, sqlite3.ProgrammingError)  # It is unusable, so the call will fail, too.
+    return all(is_temporary_sqlite(str(file), boundary) for _, _, file in databases)

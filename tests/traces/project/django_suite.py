@@ -1,0 +1,41 @@
+"""Tests of visits.py that leave no row, each in one of the usual ways."""
+
+import django.test
+import pytest
+import shop
+import visits
+from django.db import transaction
+
+
+@pytest.fixture(autouse=True)
+def empty(django_db_setup, django_db_blocker):
+    shop.store.set("stock", 1)
+    with django_db_blocker.unblock():
+        assert visits.Visit.objects.count() == 0
+        yield
+
+
+def test_rolled_back(db):
+    shop.buy(lambda: bool(visits.add()))
+
+
+class Case(django.test.TestCase):
+    def test_rolled_back(self):
+        shop.buy(lambda: bool(visits.add()))
+
+
+def test_flushed(transactional_db):
+    shop.buy(lambda: bool(visits.add()))
+
+
+def test_decorator(transactional_db):
+    visits.add()
+    visits.buy_under_row_lock()
+
+
+def test_deleted():
+    shop.buy(visits.add).delete()
+
+
+def test_other_branch():
+    shop.buy(bool, on_sold_out=transaction.atomic(visits.add))

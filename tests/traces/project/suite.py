@@ -1,0 +1,123 @@
+"""Tests of shop.py that leave no trace, each in one of the usual ways."""
+
+import atexit
+import os
+from unittest.mock import Mock, patch
+
+import pytest
+import shop
+
+atexit.register(lambda: print(f"{len(shop.charges)} charges"))
+
+
+@pytest.fixture(autouse=True)
+def stock():
+    shop.store.set("stock", 1)
+
+
+def drop_last_entry():
+    os.truncate("ledger.txt", os.path.getsize("ledger.txt") - len("paid\n"))
+
+
+def test_file():
+    shop.buy(shop.write_receipt).unlink()
+
+
+def test_open_file():
+    shop.buy(shop.write_ledger)
+    drop_last_entry()
+
+
+def test_program():
+    shop.buy(shop.run_program)
+    drop_last_entry()
+
+
+def test_other_redis():
+    shop.buy(shop.queue_job)
+    shop.broker.lpop("jobs")
+
+
+def test_service():
+    shop.buy(shop.call_service)
+    shop.broker.lpop("jobs")
+
+
+def test_row():
+    row = shop.buy(shop.insert_row)
+    with shop.database:
+        shop.database.execute("DELETE FROM orders WHERE rowid = ?", [row])
+
+
+def test_buffer():
+    shop.buy(shop.send_later)
+    shop.send_outbox()
+    shop.broker.lpop("jobs")
+
+
+def test_timer():
+    shop.buy(shop.start_timer).cancel()
+
+
+def test_thread():
+    cancelled, thread = shop.buy(shop.start_thread)
+    cancelled.set()
+    thread.join()
+
+
+@pytest.mark.parametrize("name", ["write_receipt", "write_ledger", "run_program", "queue_job", "insert_row"])
+def test_other_branch(name):
+    shop.broker.ping()
+    shop.buy(Mock(), on_sold_out=getattr(shop, name))
+
+
+def test_tmp_path(tmp_path):
+    shop.buy(lambda: shop.write_receipt(tmp_path).exists())
+
+
+def test_decorator():
+    shop.buy_under_lock()
+
+
+def test_patch():
+    with patch("shop.charge_card"):
+        shop.subscribe()
+    shop.cancel()
+
+
+def test_context_manager():
+    with shop.locked():
+        shop.subscribe()
+    shop.cancel()
+
+
+@pytest.mark.parametrize("way", ["function", "method", "object", "item", "environment", "folder", "local"])
+def test_monkeypatch(way, monkeypatch, tmp_path):
+    (tmp_path / "dry-run").touch()
+    change, *arguments = {
+        "function": (monkeypatch.setattr, shop, "charge_card", Mock()),
+        "method": (monkeypatch.setattr, shop.Gateway, "charge", Mock()),
+        "object": (monkeypatch.setattr, shop.gateway, "charge", Mock()),
+        "item": (monkeypatch.setitem, shop.settings, "payments", "off"),
+        "environment": (monkeypatch.setenv, "DRY_RUN", "1"),
+        "folder": (monkeypatch.chdir, tmp_path),
+        "local": (monkeypatch.setattr, shop.local, "is_dry_run", True, False),
+    }[way]
+    change(*arguments)
+    shop.subscribe()
+    monkeypatch.undo()
+    shop.cancel()
+
+
+def test_context_variable():
+    token = shop.is_dry_run.set(True)
+    shop.subscribe()
+    shop.is_dry_run.reset(token)
+    shop.cancel()
+
+
+def test_same_patch():
+    with patch("shop.charge_card"):
+        shop.subscribe()
+        with pytest.raises(ZeroDivisionError):
+            shop.cancel() / 0

@@ -1,0 +1,52 @@
+"""The extra calls of the search leave no file, row, job or payment that the tests would not."""
+
+import os
+
+import pytest
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.long,
+    pytest.mark.skipif(os.name != "posix", reason="needs a shell"),
+]
+
+MOVED = "changes patches, settings or contexts"
+WAYS = ("function", "method", "object", "item", "environment", "folder", "local")
+
+
+@pytest.mark.parametrize(
+    ("test", "reason"),
+    [
+        ("file", "change files"),
+        ("open_file", "change files"),
+        ("program", "other processes"),
+        ("other_redis", "the server at 127.0.0.1:"),
+        ("service", "the server at 127.0.0.1:"),
+        ("row", "SQL driver"),
+        ("buffer", "the server at 127.0.0.1:"),
+        ("timer", "in the background"),
+        ("thread", "in the background"),
+        ("other_branch[write_receipt]", "change files"),
+        ("other_branch[write_ledger]", "change files"),
+        ("other_branch[run_program]", "other processes"),
+        ("other_branch[queue_job]", "the server at 127.0.0.1:"),
+        ("other_branch[insert_row]", "SQL driver"),
+        ("patch", MOVED),
+        ("context_manager", MOVED),
+        ("context_variable", MOVED),
+        *[(f"monkeypatch[{way}]", MOVED) for way in WAYS],
+    ],
+)
+def test_an_unsafe_pair_is_left_out(project, test, reason):
+    _, reasons = project.search(f"suite.py::test_{test}")
+    assert project.traces() == []
+    assert project.output.endswith("\n0 charges\n")
+    assert reason in reasons
+
+
+@pytest.mark.parametrize(
+    ("test", "has_race"), [("tmp_path", True), ("decorator", False), ("same_patch", False)]
+)
+def test_a_safe_pair_is_checked(project, test, has_race):
+    assert project.search(f"suite.py::test_{test}") == (has_race, "")
+    assert project.output.endswith("\n0 charges\n")

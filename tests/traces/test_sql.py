@@ -1,0 +1,58 @@
+"""The extra calls of the search leave no row and no lock, with SQLAlchemy and Django."""
+
+import json
+
+import pytest
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.long,
+    pytest.mark.parametrize("database", ["sqlite", "postgresql"]),
+]
+
+RACE = (True, "")
+NO_RACE = (False, "")
+LEFT_OUT = (False, "their SQL writes may outlast the test")
+
+
+@pytest.mark.parametrize(
+    ("test", "expected"),
+    [
+        ("never_committed", RACE),
+        ("outer_transaction", RACE),
+        ("reads_before_the_tables_are_dropped", RACE),
+        ("scoped_session", LEFT_OUT),
+        ("deleted", LEFT_OUT),
+        ("committed_by_fixture", LEFT_OUT),
+        ("other_branch", LEFT_OUT),
+    ],
+)
+def test_sqlalchemy(project, database, test, expected, request):
+    url = "sqlite:///rows.db"
+    if database == "postgresql":
+        url = f"postgresql+psycopg2://shop@127.0.0.1:{request.getfixturevalue(database)}/postgres"
+    project.environment["DATABASE_URL"] = url
+    assert project.search(f"sqlalchemy_suite.py::test_{test}") == expected
+    project.test(f"sqlalchemy_suite.py::test_{test}")  # Its fixture checks that there is no row.
+
+
+@pytest.mark.parametrize(
+    ("test", "expected"),
+    [
+        ("test_rolled_back", RACE),
+        ("Case", RACE),
+        ("test_flushed", RACE),
+        ("test_decorator", NO_RACE),
+        ("test_deleted", LEFT_OUT),
+        ("test_other_branch", LEFT_OUT),
+    ],
+)
+def test_django(project, database, test, expected, request):
+    settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": "rows.db", "TEST": {"NAME": "test_rows.db"}}
+    if database == "postgresql":
+        address = {"HOST": "127.0.0.1", "PORT": request.getfixturevalue(database)}
+        settings = {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop", **address}
+    project.environment["DJANGO_DATABASE"] = json.dumps(settings)
+    arguments = ("-ppytest_django.plugin", "--ds=settings", "--reuse-db", f"django_suite.py::{test}")
+    assert project.search(*arguments) == expected
+    project.test(*arguments)
