@@ -376,7 +376,7 @@ def test_ctrl_c_prints_what_was_found(search):
     """
     result = search(suite, "--redis-fault-kinds=lost_reply")["result"]
     assert result.ret == pytest.ExitCode.INTERRUPTED
-    result.stdout.fnmatch_lines(["warning client_retry: *", "*after the interruption."])
+    result.stdout.fnmatch_lines(["warning client_retry: *", "*The search was interrupted."])
 
 
 @pytest.mark.parametrize("options", [(), ("--redis-baseline=known.txt", "--redis-baseline-update")])
