@@ -148,6 +148,7 @@ DEPLOYMENT_ROOMS = (
 
 FINDER_ROOMS = (
     ("names", "race_search", "search", "strict"),
+    ("time_share",),
     ("cluster_check", "engine"),
     ("report",),
     ("guard", "judge"),
