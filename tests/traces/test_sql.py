@@ -53,6 +53,6 @@ def test_django(project, database, test, expected, request):
         address = {"HOST": "127.0.0.1", "PORT": request.getfixturevalue(database)}
         settings = {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop", **address}
     project.environment["DJANGO_DATABASE"] = json.dumps(settings)
-    arguments = ("-ppytest_django.plugin", "--ds=settings", "--reuse-db", f"django_suite.py::{test}")
+    arguments = ("-ppytest_django.plugin", "--ds=settings", f"django_suite.py::{test}")
     assert project.search(*arguments) == expected
     project.test(*arguments)

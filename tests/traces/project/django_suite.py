@@ -7,6 +7,13 @@ import visits
 from django.db import transaction
 
 
+@pytest.fixture(scope="session")
+def django_db_setup(django_db_blocker):
+    """Keep the test database between runs, and make it even for tests that do not ask for one."""
+    with django_db_blocker.unblock():
+        django.test.utils.setup_databases(verbosity=0, interactive=False, keepdb=True)
+
+
 @pytest.fixture(autouse=True)
 def empty(django_db_setup, django_db_blocker):
     shop.store.set("stock", 1)
