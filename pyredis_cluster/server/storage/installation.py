@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from pathlib import Path
 from types import ModuleType
 
 from pyredis_cluster.server.storage.moving_directory import MovingDirectory, locate_in
@@ -18,7 +17,7 @@ class Installation:
     """Follows the directories that modules come from. It must come first in `sys.meta_path`."""
 
     def __init__(self) -> None:
-        package = str(Path(__file__).parents[2])
+        package = os.path.normpath(os.path.join(os.path.dirname(__file__), os.pardir, os.pardir))
         paths = filter(os.path.isabs, {package, *sys.path})
         self._directories = [MovingDirectory(path) for path in paths]
 
