@@ -89,7 +89,7 @@ class Guard:
             _WATCHING.remove(self)
             self._is_on = False
             self._boundary.phase = then
-            sys.setprofile(before)
+            sys.setprofile(before if callable(before) else None)  # That of cProfile cannot be set again.
             threading.setprofile(for_threads)
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
