@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from functools import lru_cache
-from types import FrameType, ModuleType
+from types import FrameType, ModuleType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.finders.inject.invocations import is_of_client, is_users_module
@@ -82,7 +82,7 @@ class Surroundings:
         kind = type(value)
         if kind is ContextVar:
             self._variables[value] = value.get(None)
-        elif issubclass(kind, threading.local):
+        elif issubclass(kind, (threading.local, SimpleNamespace)):
             self._add(value, vars(value), matters, depth)
         elif issubclass(kind, dict):
             if dict.__len__(value) <= _MOST_ENTRIES:

@@ -1,0 +1,166 @@
+"""Which effects the guard reports. `tests/traces` has whole searches."""
+
+import contextlib
+import io
+import os
+import socket
+import sqlite3
+import tempfile
+
+import pytest
+
+from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
+from pyredis_cluster.finders.guard.files import FileWatch
+from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.sql import Statement, check_driver_call, is_of_driver
+from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
+from pyredis_cluster.finders.project import PROJECT
+
+
+@pytest.fixture
+def effects():
+    return []
+
+
+@pytest.fixture
+def boundary(tmp_path, effects, monkeypatch):
+    """Observes a project in the working directory, whose folder `scratch` is temporary."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "scratch").mkdir()
+    with PROJECT.at(tmp_path):
+        made = Boundary(effects.append, tmp_path / "scratch")
+    made.phase = Phase.TEST
+    return made
+
+
+@pytest.mark.parametrize(
+    ("event", "arguments", "is_effect"),
+    [
+        ("open", ("a", "w", os.O_WRONLY), True),
+        ("open", ("a", "r", os.O_RDONLY), False),
+        ("open", ("scratch/a", "w", os.O_WRONLY), False),
+        ("open", ("scratch/../a", "w", os.O_WRONLY), True),
+        ("open", ("__pycache__/a.pyc", "w", os.O_WRONLY), False),
+        ("os.mkdir", ("new", 0o777, -1), True),
+        ("os.mkdir", (".", 0o777, -1), False),
+        ("os.remove", ("a", -1), True),
+        ("os.rename", ("scratch/a", "b", -1, -1), True),
+        ("os.rename", ("scratch/a", "scratch/b", -1, -1), False),
+        ("subprocess.Popen", ("sh",), True),
+        ("os.kill", (1, 15), True),
+        ("os.kill", (1, 0), False),
+    ],
+)
+def test_audit_events(boundary, effects, event, arguments, is_effect):
+    FileWatch(boundary).handlers[event](*arguments)
+    assert bool(effects) == is_effect
+
+
+def test_only_names_from_tempfile_are_temporary(boundary):
+    own_name = os.path.join(tempfile.gettempdir(), "outbox")
+    assert boundary.is_temporary(os.path.join(tempfile.gettempdir(), "tmpa1b2c3d4", "file"))
+    assert not boundary.is_temporary(own_name)
+    for path in (own_name, "in-the-project"):
+        FileWatch(boundary).handlers["tempfile.mkdtemp"](path)
+    assert boundary.is_temporary(own_name)
+    assert not boundary.is_temporary("in-the-project")
+
+
+def test_files_that_are_open_already(boundary):
+    boundary.phase = Phase.EXTRA_CALLS
+    watch = FileWatch(boundary)
+    reading, writing = os.pipe()
+    with (
+        open("scratch/a", "w") as temporary,
+        open("a", "w") as kept,
+        open(reading),
+        open(writing, "w") as pipe,
+    ):
+        for harmless in (temporary, io.StringIO(), object()):
+            watch.writes_to(harmless)
+        for outside in (kept, pipe, os.write.__self__):
+            with pytest.raises(Refused):
+                watch.writes_to(outside)
+
+
+def test_only_servers_of_this_process_may_be_used(boundary, effects):
+    about_to_connect = NetworkWatch(boundary).handlers["socket.connect"]
+    with socket.create_server(("127.0.0.1", 0)) as own:
+        port = own.getsockname()[1]
+        for address in (("127.0.0.1", port), ("localhost", port), ("shop.invalid", port), ("::1", 1)):
+            about_to_connect(own, address)
+    assert [each.reason.split()[-1] for each in effects] == [f"shop.invalid:{port}", "::1:1"]
+
+
+@pytest.mark.parametrize(
+    ("text", "kind"),
+    [
+        ("/* UI */ (select updated_at from a)", Statement.HARMLESS),
+        ("SAVEPOINT a", Statement.HARMLESS),
+        ("-- note\nINSERT INTO a VALUES (1)", Statement.WRITE),
+        ("WITH b AS (DELETE FROM a RETURNING *) SELECT * FROM b", Statement.WRITE),
+        ("SELECT * FROM a FOR UPDATE", Statement.WRITE),
+        ("SELECT 1; COMMIT", Statement.OTHER),
+        ("DROP TABLE a", Statement.OTHER),
+    ],
+)
+def test_statements(text, kind):
+    assert Statement.of(text) is kind
+
+
+@pytest.mark.parametrize(("name", "count"), [(":memory:", 0), ("scratch/a.db", 0), ("a.db", 2)])
+def test_sqlite_without_an_orm(boundary, effects, name, count):
+    with contextlib.closing(sqlite3.connect(name)) as connection:
+        for receiver in (connection, connection.cursor()):
+            assert is_of_driver(type(receiver))
+            check_driver_call(receiver, boundary)
+    assert len(effects) == count
+
+
+@pytest.mark.slow
+class TestSqlAlchemy:
+    INSERT = "INSERT INTO orders VALUES (1)"
+
+    @pytest.fixture
+    def connection(self, boundary):
+        import sqlalchemy
+
+        engine = sqlalchemy.create_engine("sqlite:///a.db", poolclass=sqlalchemy.NullPool)
+        with engine.connect() as connection:
+            connection.exec_driver_sql("CREATE TABLE orders (id)")
+            connection.commit()
+            yield connection
+
+    @pytest.mark.parametrize(
+        ("end", "is_effect"), [("commit", True), ("rollback", False), ("in_transaction", True)]
+    )
+    def test_the_teardown_decides_about_writes(self, boundary, effects, connection, end, is_effect):
+        watch = SqlAlchemyWatch(boundary, allows_writes=False)
+        with watch.installed():
+            connection.exec_driver_sql(self.INSERT)
+            boundary.phase = Phase.TEARDOWN
+            getattr(connection, end)()
+        assert (bool(effects), watch.has_seen_rollback) == (is_effect, not is_effect)
+
+    def test_a_fixture_may_clean_up(self, boundary, effects, connection):
+        boundary.phase = Phase.TEARDOWN
+        with SqlAlchemyWatch(boundary, allows_writes=False).installed():
+            connection.exec_driver_sql("DELETE FROM orders")
+            connection.commit()
+        assert effects == []
+
+    @pytest.mark.parametrize("sql", [INSERT, "DROP TABLE orders", "SELECT * FROM orders FOR UPDATE"])
+    def test_an_extra_call_may_only_read_by_default(self, boundary, connection, sql):
+        boundary.phase = Phase.EXTRA_CALLS
+        with SqlAlchemyWatch(boundary, allows_writes=False).installed():
+            assert connection.exec_driver_sql("SELECT * FROM orders").all() == []
+            with pytest.raises(Refused):
+                connection.exec_driver_sql(sql)
+
+    def test_an_extra_call_never_commits(self, boundary, connection):
+        boundary.phase = Phase.EXTRA_CALLS
+        with SqlAlchemyWatch(boundary, allows_writes=True).installed():
+            connection.exec_driver_sql(self.INSERT)
+            with pytest.raises(Refused):
+                connection.commit()
+        assert connection.connection.execute("SELECT * FROM orders").fetchall() == []

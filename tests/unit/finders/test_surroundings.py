@@ -1,0 +1,75 @@
+"""Which changes between two places of a test keep a call from being moved."""
+
+import contextlib
+import contextvars
+import smtplib
+import sys
+import threading
+from types import ModuleType, SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from pyredis_cluster.finders.guard import surroundings
+from pyredis_cluster.finders.guard.surroundings import Surroundings
+
+
+@pytest.fixture
+def app(monkeypatch):
+    """A module of the project. Beside it, only one library is imported."""
+
+    class Mailer:
+        host = "test"
+
+    module = ModuleType("app")
+    vars(module).update(
+        __file__=__file__,
+        Mailer=Mailer,
+        charge=Mock(),
+        settings={"mail": {"host": "test"}},
+        tenant=contextvars.ContextVar("tenant"),
+        local=threading.local(),
+        count=1,
+        cache=None,
+    )
+    module.local.is_dry_run = True
+    modules = {"app": module, __name__: module, "smtplib": smtplib}
+    monkeypatch.setattr(surroundings, "sys", SimpleNamespace(modules=modules))
+    return module
+
+
+@pytest.mark.parametrize(
+    ("change", "matters"),
+    [
+        ("app.charge = print", True),
+        ("app.charge()", False),
+        ("app.Mailer.host = 'live'", True),
+        ("app.settings['mail']['host'] = 'live'", True),
+        ("del app.settings['mail']['host']", True),
+        ("app.tenant.set('ann')", True),
+        ("app.local.is_dry_run = False", True),
+        ("app.count += 1", False),
+        ("app.cache = {}", False),
+        ("order.gateway = object()", True),
+        ("order.state = 'paid'", False),
+        ("monkeypatch.setattr('smtplib.SMTP.sendmail', print)", True),
+        ("monkeypatch.setenv('DRY_RUN', '1')", True),
+        ("monkeypatch.chdir('..')", True),
+    ],
+)
+def test_changes(app, monkeypatch, change, matters):
+    order = SimpleNamespace(gateway=SimpleNamespace(), state="new")
+    before = Surroundings([], [order])
+    assert before.are_unchanged([])
+    exec(change, {"app": app, "order": order, "monkeypatch": monkeypatch})
+    assert before.are_unchanged([]) != matters
+
+
+@pytest.mark.usefixtures("app")
+def test_with_blocks_matter_unless_they_only_assert():
+    assert_nothing = contextlib.nullcontext
+    with contextlib.nullcontext():
+        before = Surroundings([sys._getframe()], [])
+        with assert_nothing():
+            assert before.are_unchanged([sys._getframe()])
+    assert not before.are_unchanged([sys._getframe()])
