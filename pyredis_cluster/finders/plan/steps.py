@@ -63,9 +63,9 @@ class Step(NamedTuple):
     @property
     def subjects(self) -> set[str]:
         """Its `functions`, and for two different calls their pair: each alone may have been checked."""
-        names = sorted({function_of(call.requests[-1]) for call in self.calls})
-        if len(names) < 2:
+        if len(set(self.calls)) < 2:
             return self.functions
+        names = sorted(function_of(call.requests[-1]) for call in self.calls)
         return {*self.functions, " with ".join(names)}
 
 

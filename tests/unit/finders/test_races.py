@@ -297,3 +297,22 @@ def test_crashes(search, work, rules):
     )
     report = search(suite, "--redis-fault-kinds=app_crash", app=f"def work(r): {work}")
     assert (report["rules"], report["tried"]) == (rules, 1)
+
+
+def test_a_pair_is_listed_if_its_earlier_call_has_used_up_other_state(search):
+    app = """
+    def pay(r, is_due):
+        credit = int(r.get("credit") or 9)
+        if is_due():
+            r.set("credit", credit - 1)
+    """
+    suite = """
+    def test_it(plain):
+        bills = iter([True])
+        app.pay(plain, lambda: next(bills, False))
+        app.pay(plain, lambda: True)
+    """
+    report = search(suite, "--redis-fault-kinds=concurrent_call", app=app)
+    assert [(each["function"], each["reason"]) for each in report["unchecked"]] == [
+        ("app.py::pay with app.py::pay", "their calls no longer do the same when they are repeated")
+    ]
