@@ -74,7 +74,8 @@ def _is_in_test_itself() -> bool:
 
 def _outlived_by(span: Span) -> Iterator[Span]:
     """The spans that have started the user's code of `span` in a thread or task, and ended before it."""
-    if not span.is_users:
+    # A generator does no work by itself. The event loop closes an unfinished one in a task of its own.
+    if not span.is_users or span.facts["is_generator"]:
         return
     outer = span.parent
     while outer is not None:

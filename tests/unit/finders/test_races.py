@@ -316,3 +316,26 @@ def test_a_pair_is_listed_if_its_earlier_call_has_used_up_other_state(search):
     assert [(each["function"], each["reason"]) for each in report["unchecked"]] == [
         ("app.py::pay with app.py::pay", "their calls no longer do the same when they are repeated")
     ]
+
+
+def test_an_unfinished_generator_is_no_background_work(search):
+    app = """
+    async def attempts():
+        while True:
+            yield
+
+    async def count(r):
+        async for _ in attempts():
+            return await r.set("n", int(await r.get("n") or 0) + 1)
+    """
+    suite = """
+    import redis.asyncio
+
+    def test_it(redis_server):
+        async def main():
+            async with redis.asyncio.from_url(redis_server.url) as client:
+                await app.count(client)
+                await client.ping()
+        asyncio.run(main())
+    """
+    assert search(suite, "--redis-fault-kinds=concurrent_call", app=app)["rules"] == ["race_condition"]
