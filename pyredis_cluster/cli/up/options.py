@@ -72,7 +72,7 @@ _DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-
 """Directives that name a node's data files. If these names change, a node does not find its old data."""
 _VERSIONS = frozenset(("redis-version", "valkey-version"))
 _SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
-"""Sections of the directive table that also apply to sentinels, which have neither data nor a password."""
+"""Sections of directives that also apply to sentinels, which have no data, and their own password."""
 _OTHERS_FOR_SENTINELS = (
     "cluster-announce-to-clients",
     "extended-redis-compatibility",
@@ -474,9 +474,8 @@ def node_config(options: UpOptions, node: NodePlan) -> Config:
     if not given.data("masterauth") and (has_new_password or not config.data("masterauth")):
         config.put("masterauth", inherited.text("masterauth"))
         config.put("masteruser", inherited.text("masteruser"))
-        with contextlib.suppress(
-            UpError
-        ):  # The file has only the hash of a password that ACL SETUSER has set.
+        # This fails if the file has only the hash of a password that ACL SETUSER has set.
+        with contextlib.suppress(UpError):
             _choose_replica_login(options, config, given.text("masteruser"))
     return config
 
