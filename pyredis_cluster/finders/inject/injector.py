@@ -155,7 +155,7 @@ class Injector:
             if arrival := Arrival.of(session, argv, proceed):
                 for waiter in self._waiters:
                     waiter.check_before(arrival)
-                if self._awaits_listeners(arrival):
+                if self._awaits_listeners(arrival) or self._has_undecided_listener(arrival):
                     self._traffic.postpone(session, argv)
                     return
             self._passwords.update(passwords_of(argv))
@@ -177,6 +177,10 @@ class Injector:
             return False
         self._listeners_due_s = self._listeners_due_s or real_time.monotonic() + _RECONNECT_S
         return real_time.monotonic() < self._listeners_due_s
+
+    def _has_undecided_listener(self, arrival: Arrival) -> bool:
+        """In a search, whether the verdict would depend on which of two threads is faster."""
+        return self._recorder.is_detailed and any(each.is_undecided_at(arrival) for each in self._waiters)
 
     def _shard_of(self, session: Session) -> Shard:
         return next(

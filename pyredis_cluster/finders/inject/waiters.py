@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.declarations.command import BLOCKING
 from pyredis_cluster.finders.record.runs import Listener
+from pyredis_cluster.server import real_time
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.finders.record.arrival import Arrival
+
+_SETTLING_S: Final = 0.4
+"""redis-py subscribes again before it raises the error, and the application may then close the connection.
+A subscription that has lasted so long is meant to stay."""
 
 
 @dataclass(slots=True)
@@ -22,6 +28,8 @@ class Waiter:
     missing: set[bytes]
     _subscribers: dict[bytes, Session] = field(default_factory=dict)
     """The client that has last subscribed to each channel again."""
+    _settled_s: float = -math.inf
+    """The monotonic time from which the newest of those subscriptions counts."""
 
     def record(self) -> Listener:
         """The client's present state."""
@@ -31,6 +39,12 @@ class Waiter:
         """Before a message is published, notice that the client has subscribed again only for a moment."""
         if arrival.entry.command.name.endswith("publish"):
             self.missing.update(name for name, session in self._subscribers.items() if session.is_closing)
+
+    def is_undecided_at(self, arrival: Arrival) -> bool:
+        """Whether a message comes so soon after the client's return that it may be about to leave again."""
+        if self.missing or not arrival.entry.command.name.endswith("publish"):
+            return False
+        return real_time.monotonic() < self._settled_s
 
     def is_fed_by(self, arrival: Arrival) -> bool:
         """Whether a request may bring something that the client would miss while it is away."""
@@ -46,6 +60,8 @@ class Waiter:
         if not (out and out[-1].startswith(b"-")):  # A refused request waits for nothing.
             renewed = {*self.missing, *self._subscribers}.intersection(arrival.channels)
             self._subscribers.update(dict.fromkeys(renewed, arrival.session))
+            if renewed:
+                self._settled_s = real_time.monotonic() + _SETTLING_S
             is_blocking = arrival.entry.command.flags & BLOCKING
             self.missing.difference_update(arrival.keys if is_blocking else arrival.channels)
 
