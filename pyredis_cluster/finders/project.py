@@ -126,8 +126,9 @@ class Project:
     def _name_of(self, spellings: tuple[str, ...]) -> str:
         """The path of a source file from the root, or else from the directory that it is imported from."""
         import_folders = filter(os.path.isabs, sys.path)
-        for prefix in (*_package_folders(), *_prefixes_of([self.root, *import_folders])):
-            for path in spellings:
+        prefixes = (*_package_folders(), *_prefixes_of([self.root, *import_folders]))
+        for path in spellings:  # The given one comes first, because baselines have its name.
+            for prefix in prefixes:
                 if path.startswith(prefix):
                     return path.removeprefix(prefix)
         return spellings[0]

@@ -42,6 +42,12 @@ def test_a_linked_project(tmp_path, configured, imported):
     assert linked.role_of(frame) is Role.HELPER
 
 
+def test_a_linked_import_folder_keeps_the_names_in_baselines(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path / "link" / "src")
+    frame = frame_in(tmp_path / "link" / "src" / "app.py")
+    assert Project(str(tmp_path / "real")).file_of(frame).name == "app.py"
+
+
 def test_a_link_to_a_file_elsewhere_keeps_its_name(tmp_path):
     path = tmp_path / "real" / "app.py"
     path.symlink_to(tmp_path / "stored.py")
