@@ -5,6 +5,7 @@ import glob
 import importlib.util
 import json
 import os
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -36,11 +37,11 @@ class Project:
             command, cwd=self.home, env=self.environment, capture_output=True, text=True, timeout=240
         )
         print(done.stdout, done.stderr)
-        assert "1 passed" in done.stdout
+        assert re.match(r"\.+\s", done.stdout)  # All tests have passed.
         return done.stdout
 
     def search(self, *arguments):
-        """Search one test. Returns whether it has a race, and why pairs were left out."""
+        """Search some tests. Returns whether it has a race, and why pairs were left out."""
         kinds = "--redis-fault-kinds=concurrent_call"
         self.output = self.test("--redis-find-bugs-json=bugs.json", kinds, *arguments)
         report = json.loads((self.home / "bugs.json").read_text())

@@ -15,6 +15,15 @@ NO_RACE = (False, "")
 LEFT_OUT = (False, "their SQL writes may outlast the test")
 
 
+@pytest.fixture
+def django_settings(project, database, request):
+    settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": "rows.db", "TEST": {"NAME": "test_rows.db"}}
+    if database == "postgresql":
+        address = {"HOST": "127.0.0.1", "PORT": request.getfixturevalue(database)}
+        settings = {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop", **address}
+    project.environment["DJANGO_DATABASE"] = json.dumps(settings)
+
+
 @pytest.mark.parametrize(
     ("test", "expected"),
     [
@@ -47,12 +56,15 @@ def test_sqlalchemy(project, database, test, expected, request):
         ("test_other_branch", LEFT_OUT),
     ],
 )
-def test_django(project, database, test, expected, request):
-    settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": "rows.db", "TEST": {"NAME": "test_rows.db"}}
-    if database == "postgresql":
-        address = {"HOST": "127.0.0.1", "PORT": request.getfixturevalue(database)}
-        settings = {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop", **address}
-    project.environment["DJANGO_DATABASE"] = json.dumps(settings)
+@pytest.mark.usefixtures("django_settings")
+def test_django(project, test, expected):
     arguments = ("-ppytest_django.plugin", "--ds=settings", f"django_suite.py::{test}")
     assert project.search(*arguments) == expected
     project.test(*arguments)
+
+
+@pytest.mark.usefixtures("django_settings")
+def test_flushed_rows_come_back_only_during_the_search(project):
+    options = ("-ppytest_django.plugin", "--ds=settings")
+    assert project.search(*options, "django_flushing_suite.py") == RACE
+    project.test(*options, "django_suite.py::test_rolled_back")  # Its fixture checks that there is no row.
