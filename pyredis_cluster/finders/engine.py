@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.finders.plan.steps import Step, Test
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
@@ -136,7 +137,10 @@ class Engine(ABC, Generic[_S]):
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
         self.tally.tried += 1
-        self.tally.checked.update((each, step.point.fault.kind) for each in step.subjects)
+        if run.injection.obstacle is OUT_OF_SHARE:
+            self.tally.skip(step.subjects, step.point.fault.kind, OUT_OF_SHARE)
+        else:
+            self.tally.checked.update((each, step.point.fault.kind) for each in step.subjects)
 
     def _count_not_reached(self, step: Step, obstacle: Obstacle) -> None:
         self.tally.not_reached[obstacle.reason] += 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NoReturn
 
 from pyredis_cluster.finders.engine import Execute, Trial
@@ -27,8 +28,12 @@ class TimeShare:
         if left_s <= 0:
             self._give_up()
         run = await self._execute(trial._replace(limit_s=min(trial.limit_s, left_s), end_s=self._end_s))
-        if real_time.monotonic() >= self._end_s and _is_cut_short(trial, run, left_s):
+        if real_time.monotonic() < self._end_s:
+            return run
+        if _is_cut_short(trial, run, left_s):
             self._give_up()
+        if run.overlaps and run.injection.obstacle:  # The pair has shown a race, and may have more.
+            return replace(run, injection=run.injection._replace(obstacle=OUT_OF_SHARE))
         return run
 
     def _give_up(self) -> NoReturn:

@@ -58,8 +58,6 @@ class TimeBudget:
         if not self._is_hurried or self._choice.timeout_s:
             return math.inf
         share_s = self._limit_s / min(max(self.point_count, 2), _SHARES)
-        if step.calls:
-            share_s /= 2  # The confirmation of a race tries all orders again.
         least_s = _LEAST_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
         return max(share_s, least_s)
 

@@ -1,12 +1,15 @@
 """No injection point takes the time of the others, and our own limits are never blamed on the user."""
 
 import itertools
+from types import SimpleNamespace
 
 import pytest
 
 from pyredis_cluster import Server, try_interleavings
+from pyredis_cluster.finders import race_search, time_share
 from pyredis_cluster.finders.inject import patience
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
+from pyredis_cluster.finders.points import NotReachedError
 
 pytest_plugins = "pytester"
 
@@ -49,6 +52,23 @@ def test_a_point_that_is_cut_short_is_not_checked(search, monkeypatch, app, kind
     monkeypatch.setattr(TimeBudget, "share_s", lambda self, step: 1.0)
     report = search(SUITE, f"--redis-fault-kinds={kind}", app=app)
     assert report["findings"] == report["flaky"] == report["unrepeatable"] == []
+    assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_SHARE.reason]
+
+
+@pytest.mark.slow
+def test_a_pair_that_is_cut_short_keeps_its_race(search, monkeypatch):
+    clock = SimpleNamespace(monotonic=lambda: 0)
+
+    def pauses_of(*runs):
+        yield 1
+        clock.monotonic = lambda: 1000
+        raise NotReachedError(race_search.NOT_SERIAL)
+
+    monkeypatch.setattr(time_share, "real_time", clock)
+    monkeypatch.setattr(race_search, "pauses_of", pauses_of)
+    app = SLOW_PAIR.replace("time.sleep(60)", "pass")
+    report = search(SUITE, "--redis-fault-kinds=concurrent_call", app=app)
+    assert [each["rule"] for each in report["findings"]] == ["race_condition"]
     assert [each["reason"] for each in report["unchecked"]] == [OUT_OF_SHARE.reason]
 
 
