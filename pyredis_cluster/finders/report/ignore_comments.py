@@ -28,6 +28,7 @@ _PATTERN: Final = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
+_ANY_VERB: Final = re.compile(r"\bpyredis[-_ ]cluster\s*:\s*(\w+)\[", re.IGNORECASE)
 
 
 class _Comment(NamedTuple):
@@ -70,7 +71,7 @@ class IgnoreComments:
 
     def _read(self, name: str) -> Iterator[_Comment]:
         source = _source_of(name)
-        if not _PATTERN.search(source):
+        if "pyredis" not in source.lower():
             return
         try:
             comments = list(_comments_in(source))
@@ -78,10 +79,16 @@ class IgnoreComments:
             return
         for token, scope in comments:
             line = f"{name}:{token.start[0]}"
+            self._check_verb(token.string, line)
             for found in _PATTERN.finditer(token.string):
                 for rule in self._rules_in(found["enclosed"] or found["bare"] or "", line):
                     self._results.comments.add((line, rule))
                     yield _Comment(line, rule, scope)
+
+    def _check_verb(self, comment: str, line: str) -> None:
+        found = _ANY_VERB.search(comment)
+        if found and not _PATTERN.search(comment):
+            self._results.wrong_comments.add(f"{line}: the comment says {found[1]!r}. Did you mean ignore?")
 
     def _rules_in(self, text: str, line: str) -> set[str]:
         problems = self._results.wrong_comments

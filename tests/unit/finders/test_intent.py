@@ -43,15 +43,19 @@ def test_a_comment_ignores_a_rule_for_one_statement(search, where):
 
 
 @pytest.mark.parametrize(
-    ("rules", "line"),
+    ("text", "line"),
     [
-        ("[lost_tll]", "app.py:5: the bug search has no rule 'lost_tll' to ignore. Did you mean lost_ttl?"),
-        ("", "app.py:5: the comment must name a rule*"),
-        ("[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
+        (
+            "ignore[lost_tll]",
+            "app.py:5: the bug search has no rule 'lost_tll' to ignore. Did you mean lost_ttl?",
+        ),
+        ("ingore[lost_ttl]", "app.py:5: the comment says 'ingore'. Did you mean ignore?"),
+        ("ignore", "app.py:5: the comment must name a rule*"),
+        ("ignore[hang]", "To accept a finding, add `# pyredis-cluster: ignore?lost_ttl?` *"),
     ],
 )
-def test_another_comment_ignores_nothing(search, rules, line):
-    report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: ignore{rules}"))
+def test_another_comment_ignores_nothing(search, text, line):
+    report = search(WORK, CRASH, app=commented("ABOVE", f"# pyredis-cluster: {text}"))
     assert report["rules"] == ["lost_ttl"]
     report["result"].stdout.fnmatch_lines([line])
 
