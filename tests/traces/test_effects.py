@@ -28,6 +28,11 @@ WAYS = ("function", "method", "object", "item", "environment", "folder", "local"
         ("thread", "in the background"),
         ("other_branch[write_receipt]", "change files"),
         ("other_branch[write_ledger]", "change files"),
+        ("other_branch[print_to_ledger]", "change files"),
+        ("other_branch[write_ledger_row]", "change files"),
+        ("other_branch[start_timer]", "in the background"),
+        ("other_branch[submit_to_pool]", "in the background"),
+        ("other_branch[leave_to_worker]", "in the background"),
         ("other_branch[run_program]", "other processes"),
         ("other_branch[queue_job]", "the server at 127.0.0.1:"),
         ("other_branch[insert_row]", "SQL driver"),
@@ -45,7 +50,8 @@ def test_an_unsafe_pair_is_left_out(project, test, reason):
 
 
 @pytest.mark.parametrize(
-    ("test", "has_race"), [("tmp_path", True), ("decorator", False), ("same_patch", False)]
+    ("test", "has_race"),
+    [("tmp_path", True), ("awaited_work", True), ("decorator", False), ("same_patch", False)],
 )
 def test_a_safe_pair_is_checked(project, test, has_race):
     assert project.search(f"suite.py::test_{test}") == (has_race, "")

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import _csv
+import contextlib
+import gc
 import io
 import os
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Final
+from unittest.mock import patch
 
 from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 
-WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate"})
+WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate", "writerow", "writerows"})
 
 _PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
 _FILES: Final = Obstacle(
@@ -26,6 +30,7 @@ _PROCESS_EVENTS: Final = (
 _PATH_EVENTS: Final = ("os.chmod", "os.chown", "os.truncate", "os.utime", "shutil.rmtree")
 """The audit events whose first argument is the path that changes."""
 _LAST_STANDARD_FD: Final = 2
+_FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO})
 
 
 class FileWatch:
@@ -44,10 +49,22 @@ class FileWatch:
             "os.kill": self._signals,
         }
 
+    @contextlib.contextmanager
+    def watching_open_files(self) -> Iterator[None]:
+        """A context that also sees compiled code, such as `print`, write to an open file. O(objects)."""
+        files = [each for each in gc.get_objects() if type(each) in _FILE_CLASSES]
+        with contextlib.ExitStack() as patches:
+            for file in files:
+                patches.enter_context(patch.object(file, "write", _seen_by_profiler(file.write)))
+            yield
+
     def writes_to(self, file: object) -> None:
         """Check the object of one of the `WRITING_METHODS`, which may have been opened long ago."""
         if file is os.write.__self__:  # type: ignore[attr-defined]
             self._writes_to_descriptor()
+        if isinstance(file, _csv.Writer):  # It only keeps the `write` method of its file.
+            for method in gc.get_referents(file):
+                self.writes_to(getattr(method, "__self__", None))
         if not isinstance(file, io.IOBase):
             return
         buffer = getattr(file, "buffer", file)
@@ -98,3 +115,12 @@ class FileWatch:
 
     def _uses_process(self, *_: object) -> None:
         self._boundary.cross(_PROCESSES)
+
+
+def _seen_by_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:
+    """A profile function sees only the calls that Python code makes."""
+
+    def write_from_python(data: Any) -> int:
+        return write(data)
+
+    return write_from_python

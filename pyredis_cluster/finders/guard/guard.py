@@ -12,6 +12,7 @@ else. So three rules apply:
 from __future__ import annotations
 
 import contextlib
+import queue
 import sys
 import threading
 from collections.abc import Iterator
@@ -22,11 +23,12 @@ from typing import Any, Final
 from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
 from pyredis_cluster.finders.guard.django_sql import DjangoWatch
 from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
+from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_of_driver
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.inject.stage import Actor
-from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE
 
 _WATCHING: Final[list[Guard]] = []
@@ -34,15 +36,23 @@ _WATCHING: Final[list[Guard]] = []
 
 
 class Guard:
-    """Reports effects to `boundary`. For the options, see `DjangoWatch` and `SqlAlchemyWatch`.
+    """Reports effects to `boundary`. For the options, see the watches that get them.
 
     Audit events show new files, connections and processes. A profile function shows the use of open files
-    and of SQL drivers.
+    and of SQL drivers, and work that is handed to the background.
     """
 
-    def __init__(self, boundary: Boundary, *, is_flushed: bool, allows_sql_writes: bool = False) -> None:
+    def __init__(
+        self,
+        boundary: Boundary,
+        *,
+        is_flushed: bool,
+        handover_lines: set[str],
+        allows_sql_writes: bool = False,
+    ) -> None:
         self._boundary = boundary
         self._files = FileWatch(boundary)
+        self._handovers = HandoverWatch(boundary, handover_lines)
         self._django = DjangoWatch(boundary, is_flushed=is_flushed)
         self.network = NetworkWatch(boundary)
         self.sqlalchemy = SqlAlchemyWatch(boundary, allows_writes=allows_sql_writes)
@@ -69,7 +79,7 @@ class Guard:
     def refusing(self) -> Iterator[None]:
         """A context for extra calls, whose effects are reported and refused."""
         try:
-            with self._watching(Phase.EXTRA_CALLS, then=Phase.UNWATCHED):
+            with self._files.watching_open_files(), self._watching(Phase.EXTRA_CALLS, then=Phase.UNWATCHED):
                 yield
         finally:
             self.sqlalchemy.release_locks()
@@ -106,20 +116,25 @@ class Guard:
         if not self._is_on:
             _stop_if_abandoned(frame)
         elif event == "c_call":
-            self._calls_compiled(argument)
-        elif event == "call" and frame.f_globals.get("__package__") in self._drivers:
-            self._calls_driver(frame)
+            self._calls_compiled(argument, frame)
+        elif event == "call":
+            self._enters(frame)
 
-    def _calls_compiled(self, function: Any) -> None:
+    def _calls_compiled(self, function: Any, caller: FrameType) -> None:
         name = function.__name__
         if name in WRITING_METHODS:
             self._files.writes_to(function.__self__)
         elif name in DRIVER_METHODS and is_of_driver(type(function.__self__)):
             check_driver_call(function.__self__, self._boundary)
+        elif name in ("put", "put_nowait") and isinstance(function.__self__, queue.SimpleQueue):
+            self._handovers.check(caller)
 
-    def _calls_driver(self, frame: FrameType) -> None:
-        if frame.f_code.co_name in DRIVER_METHODS:
+    def _enters(self, frame: FrameType) -> None:
+        code = frame.f_code
+        if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
             check_driver_call(None, self._boundary)
+        elif code.co_qualname in HANDOVERS and PROJECT.role_of(frame) is Role.MACHINERY:
+            self._handovers.check(frame.f_back)
 
 
 def _stop_if_abandoned(frame: FrameType) -> None:

@@ -7,9 +7,10 @@ import sys
 import threading
 from collections.abc import Iterator
 from types import FrameType
-from typing import Any, Final
+from typing import Any
 from unittest.mock import patch
 
+from pyredis_cluster.finders.guard.handovers import BACKGROUND
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Place, Role
 from pyredis_cluster.finders.record.spans import Span
@@ -18,10 +19,6 @@ from pyredis_cluster.finders.senders import frames_from
 
 CallId = tuple[Place | None, int]
 """The `place` and the `occurrence` of a call, which are the same in each run."""
-
-_BACKGROUND: Final = Obstacle(
-    "their calls leave work running in the background", "Add a test that calls the function of that work."
-)
 
 
 class Rehearsal(Tracer):
@@ -38,7 +35,7 @@ class Rehearsal(Tracer):
     def tracing(self) -> Iterator[None]:
         def start(timer: threading.Timer) -> None:
             # A timer that the test cancels runs no code, but those of extra calls would not be cancelled.
-            self.note_effect(_BACKGROUND)
+            self.note_effect(BACKGROUND)
             threading.Thread.start(timer)
 
         with super().tracing(), patch.object(threading.Timer, "start", start):
@@ -60,7 +57,7 @@ class Rehearsal(Tracer):
         found: dict[Span, Obstacle] = dict(zip(self._spans, self._effects, strict=False))
         for span in self._spans:
             for starter in _outlived_by(span):
-                found.setdefault(starter, _BACKGROUND)
+                found.setdefault(starter, BACKGROUND)
         return {(span.place, span.facts["occurrence"]): found.get(span) for span in self._spans}
 
 

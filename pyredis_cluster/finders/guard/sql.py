@@ -20,7 +20,7 @@ DRIVER_METHODS: Final = frozenset(
 )
 NOT_ROLLED_BACK: Final = Obstacle(
     "their SQL writes may outlast the test",
-    "Run the test in one transaction that is rolled back, or check them with try_interleavings.",
+    "Let all threads use one connection that the test rolls back, or check them with try_interleavings.",
 )
 _UNSEEN: Final = Obstacle(
     "their tests use a SQL driver without Django or SQLAlchemy", "Check them with try_interleavings."

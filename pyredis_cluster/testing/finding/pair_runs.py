@@ -39,6 +39,7 @@ class _Permissions(NamedTuple):
 
     obstacles: dict[CallId, Obstacle | None]
     allows_sql_writes: bool
+    handover_lines: set[str]
 
 
 class PairRuns:
@@ -59,14 +60,19 @@ class PairRuns:
     def _run_if_safe(self, item: pytest.Item, trial: Trial) -> Run:
         if trial.test not in self._permissions:
             self._permissions[trial.test] = self._rehearse(item, trial)
-        obstacles, allows_sql_writes = self._permissions[trial.test]
+        obstacles, allows_sql_writes, handover_lines = self._permissions[trial.test]
         for call in trial.calls:
             if obstacle := obstacles.get((call.place, call.occurrence), DIFFERING):
                 return Run(injection=Injection(trial.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
         boundary = Boundary(refusals.append, _scratch_of(item))
-        guard = Guard(boundary, is_flushed=flushes_database(item), allows_sql_writes=allows_sql_writes)
+        guard = Guard(
+            boundary,
+            is_flushed=flushes_database(item),
+            handover_lines=handover_lines,
+            allows_sql_writes=allows_sql_writes,
+        )
         with guard.installed():
             pair = self._search(item, trial, guard)
         if refusals:  # A call that was ended by force proves nothing.
@@ -77,7 +83,9 @@ class PairRuns:
     def _rehearse(self, item: pytest.Item, trial: Trial) -> _Permissions:
         """Run the test without extra calls, and watch its effects."""
         rehearsal = Rehearsal()
-        guard = Guard(Boundary(rehearsal.note_effect, _scratch_of(item)), is_flushed=flushes_database(item))
+        handover_lines: set[str] = set()
+        boundary = Boundary(rehearsal.note_effect, _scratch_of(item))
+        guard = Guard(boundary, is_flushed=flushes_database(item), handover_lines=handover_lines)
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
@@ -89,7 +97,7 @@ class PairRuns:
         obstacles = rehearsal.obstacles()
         if attempt.error is not None:  # The rest of the test was not seen.
             obstacles = {call: obstacle or _NOT_REHEARSED for call, obstacle in obstacles.items()}
-        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback)
+        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, handover_lines)
 
     def _search(self, item: pytest.Item, trial: Trial, guard: Guard) -> PairTracer:
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged

@@ -2,12 +2,15 @@
 
 import contextlib
 import contextvars
+import csv
 import os
+import queue
 import socket
 import sqlite3
 import subprocess
 import threading
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import redis
@@ -16,6 +19,9 @@ HOME = Path(__file__).parent
 store = redis.from_url(os.environ["REDIS_URL"])
 broker = redis.Redis("127.0.0.1", int(os.environ["BROKER_PORT"]))
 ledger = open(HOME / "ledger.txt", "a", buffering=1)  # noqa: SIM115
+ledger_rows = csv.writer(ledger)
+pool = ThreadPoolExecutor(1)
+pending = queue.SimpleQueue()
 database = sqlite3.connect(HOME / "orders.db", check_same_thread=False)
 database.execute("CREATE TABLE IF NOT EXISTS orders (name TEXT)")
 outbox = []
@@ -35,6 +41,14 @@ def write_receipt(folder=HOME / "receipts"):
 
 def write_ledger():
     ledger.write("paid\n")
+
+
+def print_to_ledger():
+    print("paid", file=ledger)
+
+
+def write_ledger_row():
+    ledger_rows.writerow(["paid"])
 
 
 def run_program():
@@ -80,6 +94,14 @@ def start_thread():
     thread = threading.Thread(target=charge_unless_cancelled)
     thread.start()
     return cancelled, thread
+
+
+def submit_to_pool():
+    pool.submit(charge_card)
+
+
+def leave_to_worker():
+    pending.put("charge")
 
 
 class Gateway:

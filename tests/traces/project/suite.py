@@ -65,7 +65,13 @@ def test_thread():
     thread.join()
 
 
-@pytest.mark.parametrize("name", ["write_receipt", "write_ledger", "run_program", "queue_job", "insert_row"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("write_receipt", "write_ledger", "print_to_ledger", "write_ledger_row", "run_program"),
+        *("queue_job", "insert_row", "start_timer", "submit_to_pool", "leave_to_worker"),
+    ],
+)
 def test_other_branch(name):
     shop.broker.ping()
     shop.buy(Mock(), on_sold_out=getattr(shop, name))
@@ -73,6 +79,10 @@ def test_other_branch(name):
 
 def test_tmp_path(tmp_path):
     shop.buy(lambda: shop.write_receipt(tmp_path).exists())
+
+
+def test_awaited_work():
+    shop.buy(lambda: shop.pool.submit(str).result())
 
 
 def test_decorator():
