@@ -24,7 +24,7 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
     if not config.is_sentinel:
         _delete_data(server)
     server.close_node_clients()
-    server.persistence.changes_are_saved()
+    server.persistence.forget_saves()
     _forget_history(state)
 
 

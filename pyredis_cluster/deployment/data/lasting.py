@@ -20,14 +20,14 @@ _READ_ONLY: Final = """
 """
 _ON_CONNECTIONS: Final = "client|kill client|no-evict client|unblock monitor psync replconf"
 _CLEARED: Final = """
-    acl|deluser acl|log acl|setuser config|resetstat config|set commandlog hotkeys latency slowlog
+    acl|deluser acl|log acl|setuser bgsave config|resetstat config|set commandlog hotkeys latency save slowlog
 """
 _SHOWN_IN_STATE: Final = "client|pause client|unpause fault sentinel|is-master-down-by-addr"
 """If one of these has a lasting effect, `_values_of` or the roles show it."""
 _HARMLESS: Final = frozenset(f"{_READ_ONLY} {_ON_CONNECTIONS} {_CLEARED} {_SHOWN_IN_STATE}".split())
 """A name without `|` includes all subcommands."""
 _LASTING_DIRECTIVES: Final = re.compile(
-    r"announce|nodename|no-failover|replica-priority|port$|^(bind|dbfilename|dir|save)$"
+    r"announce|nodename|no-failover|replica-priority|port$|^(bind|dbfilename|dir)$"
 )
 """Other nodes remember the values of these directives, or they lead to other files."""
 
@@ -59,7 +59,9 @@ def _values_of(server: Server) -> list[object]:
     called = server.state.table.called_administrative()
     found: list[object] = [
         {name for name in called - _HARMLESS if name.partition("|")[0] not in _HARMLESS},
-        server.background_job_count,  # Snapshots and rewrites leave files, or a backlog.
+        # Rewrites of the AOF leave files, and full syncs leave a backlog.
+        server.background_job_count - server.persistence.own_job_count,
+        server.persistence.last_save_ok,
         server.has_dropped_packets,  # The kernel may still retransmit old requests.
         server.is_frozen or server.freezer.holds_background,
         server.migrations is not None,  # MIGRATE caches its connections.

@@ -57,6 +57,8 @@ class Snapshots(interface.Snapshots):
         """Called at start with the replication id and offset in the loaded file, if it has them."""
         self.save_count = 0
         """How often this server has written its RDB file."""
+        self.own_job_count = 0
+        """How many background saves it has begun for BGSAVE and save points, rather than for replicas."""
         self._last_try_s = 0
         self._files_made = 0
         self._file: RdbFile | None = None
@@ -135,6 +137,8 @@ class Snapshots(interface.Snapshots):
         state.deliver_effects()
         dirty = state.keyspace.dirty
         state.statistics.rdb_saves += 1
+        if ended is None:
+            self.own_job_count += 1
         self._last_try_s = self._now_s()
         file = self._new_file(waits=False)
         server.log.notice(f"Background saving started by pid {os.getpid()}")
@@ -213,6 +217,14 @@ class Snapshots(interface.Snapshots):
         server.log.notice("DB reloaded by DEBUG RELOAD")
 
     # Methods for other parts of the server
+
+    def forget_saves(self) -> None:
+        """Cancel a running or scheduled save, and show the INFO fields of a server that has never saved."""
+        self._is_scheduled = False
+        if self.is_saving:
+            self._server.background.cancel()
+        self._server.background.last_rdb_duration_s = -1
+        self.changes_are_saved()
 
     def options(self, *, aof_base: bool = False) -> RdbOptions:
         """The settings and header fields for RDB data of this server; `aof_base` is set for the base of an
