@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
 _NEWER_OPTIONS = (
-    *("endpoint", "hosted"),
+    *("endpoint", "hosted", "load"),
     *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms"),
 )
 """The options that `up` has gained since the first release with --detach."""
@@ -106,7 +106,7 @@ def up(
 
         check_options(context)
         for newer in _NEWER_OPTIONS:
-            if options[newer] is None:
+            if options[newer] in (None, ()):
                 del options[newer]  # Clusters of earlier versions must keep their summary.
         summary = json.dumps([options, context.args], sort_keys=True)
         return detaching.detach(["up", "--in-background", *words], summary, name, as_json=is_json)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_FROZEN
 from pyredis_cluster.execution.interfaces.connection import NoConnection
@@ -37,25 +37,30 @@ class LocalClient(NoConnection):
 
         Raises RuntimeError if there is no reply because the command waits or the server is paused.
         """
-        session = self._session
-        argv = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self._server.state.update_time()
-        session.execute([argv])
-        self._server.state.flush_outboxes()
-        self._reader.feed(b"".join(session.out))
-        session.out.clear()
-        reply = self._reader.gets()
+        self._send([word if isinstance(word, bytes) else str(word).encode() for word in words])
+        reply = self._receive()
         if reply is False:
             raise StateError(f"{words[0]!r} has no reply yet")
         if isinstance(reply, hiredis.ReplyError):
             raise reply
         return reply
 
+    def _send(self, argv: list[bytes]) -> None:
+        self._server.state.update_time()
+        self._session.execute([argv])
+        self._server.state.flush_outboxes()
+
+    def _receive(self) -> Any:
+        """The next reply; False if there is none."""
+        self._reader.feed(b"".join(self._session.out))
+        self._session.out.clear()
+        return self._reader.gets()
+
     def leave(self) -> None:
         """Disconnect the client from the server."""
         self._session.leave()
 
-    def __enter__(self) -> LocalClient:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

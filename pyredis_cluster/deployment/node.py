@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, overload
 
-from pyredis_cluster.deployment.data.clearing import clear, was_used
+from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.lasting import LastingState
 from pyredis_cluster.deployment.data.snapshot import Data, put_back, take
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
@@ -21,6 +21,7 @@ from pyredis_cluster.server.errors import StartError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
+    from pyredis_cluster.deployment.seed.seeded_data import SeededData
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.server.storage.handover import Handover
@@ -69,6 +70,8 @@ class LocalNode(ABC):
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint while this node has it; else 0."""
+        self.seeded_data: SeededData | None = None
+        """The data to which a reset returns; None if it empties the node."""
         self._handover: Handover | None = None
         self._profile = profile
         self._server: Server | None = None
@@ -349,13 +352,26 @@ class LocalNode(ABC):
         Clients stay connected, unless a user other than `default` has changed. Raises RuntimeError if the
         server is down.
         """
+        self._clear(delete_data)
+
+    def _clear(self, reset_data: Callable[[Server], None]) -> None:
         self.end_faults()
-        clear(self.server, self._settings)
+        clear(self.server, self._settings, reset_data)
         self._rewind_random()
         # New nodes can have the file of their first full sync. It stays, unless it was overwritten.
         if self._lasting_state is None or self._lasting_state.has_saved(self.server):
             self._delete_files(only_snapshot=True)
         self._cleared = self.server
+
+
+def clear_to_seed(node: LocalNode) -> None:
+    """Like `LocalNode.clear`, but a node that has a seed gets that back."""
+    node._clear(delete_data if node.seeded_data is None else node.seeded_data.restore)
+
+
+def delete_snapshot(node: LocalNode) -> None:
+    """Delete the RDB file of a running node, unless it is in a directory of the user."""
+    node._delete_files(only_snapshot=True)
 
 
 def mark_as_new(node: LocalNode) -> None:
@@ -394,7 +410,11 @@ async def prepare_clearing(node: LocalNode) -> bool:
 
 def needs_clearing(node: LocalNode) -> bool:
     """Whether a running node has been started or used since its last `clear`."""
-    return node._cleared is not node.server or was_used(node.server, node._settings)
+    if node._cleared is not node.server or was_used(node.server, node._settings):
+        return True
+    if node.seeded_data is not None:
+        return not node.seeded_data.is_intact(node.server)
+    return node.server.state.keyspace.key_count() > 0
 
 
 def driver_of(node: LocalNode) -> ClusterDriver:

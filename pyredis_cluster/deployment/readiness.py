@@ -81,6 +81,28 @@ def state_of(node: LocalNode) -> State:
     return state
 
 
+class Shard(NamedTuple):
+    """A primary with its replicas."""
+
+    primary: Member
+    replicas: list[Member]
+
+    @property
+    def nodes(self) -> list[Member]:
+        """The primary, and then its replicas."""
+        return [self.primary, *self.replicas]
+
+
+def shards_of(nodes: Sequence[Member], states: Sequence[State]) -> list[Shard]:
+    """Group the nodes that have these states. A sentinel counts as a primary without replicas."""
+    by_port = {node.port: node for node in nodes}
+    shards = {each.port: Shard(by_port[each.port], []) for each in states if each.primary is None}
+    for each in states:
+        if each.primary is not None and each.primary[1] in shards:
+            shards[each.primary[1]].replicas.append(by_port[each.port])
+    return list(shards.values())
+
+
 class Progress(NamedTuple):
     """The fields of `State` that concern replication, which are much cheaper to get."""
 

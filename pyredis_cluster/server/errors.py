@@ -5,6 +5,10 @@ class StartError(Exception):
     """A server cannot start; the reason is in the log."""
 
 
+class SeedError(StartError):
+    """The data with which servers should start cannot be loaded. The text names the place and the cause."""
+
+
 class MissingError(LookupError):
     """No running node fits an operation. Catch this class: other LookupErrors, such as KeyError, are bugs."""
 

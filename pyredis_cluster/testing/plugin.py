@@ -62,6 +62,8 @@ _MARKERS = {
 }
 _LENT = "_pyredis_cluster_lent"
 """The attribute of a test that lists its servers. pytest 6 has no `stash`."""
+_LOADED = "_pyredis_cluster_loaded"
+"""The attribute of the configuration that has the pool's `load_summaries`."""
 _APPLICATION = "pyredis_cluster_application"
 """The name under which `ApplicationServers` is registered as a plugin, if an ini option asks for it."""
 
@@ -112,9 +114,17 @@ def _new_pool(config: pytest.Config) -> Pool:
     from pyredis_cluster.testing.fixtures.pool import Pool
 
     try:
-        return Pool(keeps_data=keeps_data(config))
+        pool = Pool(keeps_data=keeps_data(config))
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
+    vars(config)[_LOADED] = pool.load_summaries
+    return pool
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    """Say how many keys the seed files had."""
+    for summary in dict.fromkeys(vars(config).get(_LOADED, ())):
+        terminalreporter.write_line(f"Redis: {summary}")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -145,7 +155,7 @@ def _redis_pool(pytestconfig: pytest.Config) -> Iterator[Pool]:
 
 @pytest.fixture
 def redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[BlockingServer]:
-    """A server without data. `@pytest.mark.redis_server(…)` takes the options of `Server`."""
+    """A fresh server. `@pytest.mark.redis_server(…)` takes the options of `Server`."""
     from pyredis_cluster.testing.handles.blocking import BlockingServer
     from pyredis_cluster.testing.servers.server import Server
 
@@ -165,7 +175,7 @@ def async_redis_server(request: pytest.FixtureRequest, _redis_pool: Pool) -> Ite
 
 @pytest.fixture
 def redis_cluster(request: pytest.FixtureRequest, _redis_pool: Pool) -> Iterator[BlockingCluster]:
-    """A cluster without data. `@pytest.mark.redis_cluster(…)` takes the options of `Cluster`."""
+    """A fresh cluster. `@pytest.mark.redis_cluster(…)` takes the options of `Cluster`."""
     from pyredis_cluster.testing.handles.blocking import BlockingCluster
     from pyredis_cluster.testing.servers.cluster import Cluster
 

@@ -100,6 +100,8 @@ def run_suite(
                 return -command.interrupted_by
             if nodes.fleet.problems:
                 raise UpError(f"{not_ready(nodes.options, nodes.fleet.problems)}\nRepair it under `up`.")
+            for note in nodes.load_notes:
+                complain(note)
             return await use(Suite(command, nodes, templates))
         finally:
             await nodes.end()

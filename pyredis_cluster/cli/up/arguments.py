@@ -150,6 +150,14 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             help="Store data, options and logs in this directory, so that they survive a restart.",
         ),
         click.option(
+            "--load",
+            multiple=True,
+            type=click.Path(),
+            metavar="FILE",
+            help="Start with the data in an RDB file, or in a file of commands. Can be repeated. With --dir,"
+            " only a new directory is filled.",
+        ),
+        click.option(
             "--config",
             "config_file",
             type=click.Path(),
@@ -214,6 +222,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             allows_faults=for_tests or has_page,
             check_for="".join(values.get("check_for", ())),
             monitoring=_monitoring(values),
+            load=values["load"],
         )
         yield Wanted(options, values["processes"], given, has_page)
 

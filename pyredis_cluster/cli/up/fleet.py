@@ -8,6 +8,7 @@ import math
 import os
 import random
 import shutil
+import time
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
@@ -61,6 +62,8 @@ class Fleet(Place[Any]):
         """Why the nodes are not ready after a restart."""
         self.notes: list[str] = []
         """What else is unusual about the nodes after a restart."""
+        self.load_summary = ""
+        """How many keys --load has brought."""
         self._stop_progress: StopProgress | None = None
         self.is_stopped = False
         self.goes_on = False
@@ -130,9 +133,25 @@ class Fleet(Place[Any]):
 
     async def start(self) -> None:
         """Start all nodes; wait until they are ready or have `problems`. Raises StartError and UpError."""
+        if self.options.load:
+            await self._read_seed()
         await self.deployment.start()
+        if self.options.load and self.is_kept:
+            for node in self.deployment.nodes:  # No later start will load the files again.
+                await node.call(UpNode.save_seed)
         self.timeline.begin()
         await self._examine()
+
+    async def _read_seed(self) -> None:
+        from pyredis_cluster.deployment.seed.reading import SeedReader
+        from pyredis_cluster.deployment.seeding import Seeding
+
+        config = node_config(self.options, self._plans[0])
+        show_progress = StartProgress(self.tell_progress).show_seed
+        reader = SeedReader(config, time.time_ns() // 1_000_000, show_progress)
+        seed, self.load_summary = await reader.read(self.options.load)
+        may_be_reset = not self.is_kept and config.text("enable-fault-command") != "no"
+        self.deployment.seeding = Seeding(seed, show_progress, may_be_reset=may_be_reset)
 
     async def wait_until_ready(self) -> None:
         """Wait until the `problems` are gone."""

@@ -31,10 +31,17 @@ from pyredis_cluster.cli.up.options import (
 from pyredis_cluster.cli.up.report import complain, notes_of
 from pyredis_cluster.cli.up.saved_nodes import begin_first_start, end_first_start, saved_nodes
 from pyredis_cluster.cli.up.scratch import scratch_directory
+from pyredis_cluster.cli.up.seed_directory import (
+    finish_load,
+    is_new,
+    loading_into,
+    undo_unfinished_load,
+    unused_dump_notes,
+)
 from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import SeedError, StartError
 from pyredis_cluster.server.storage.installation import follow_installation
 
 if TYPE_CHECKING:
@@ -58,6 +65,13 @@ class Nodes:
     directory: str
     notes: Sequence[str]
     to_remember: LastStart
+    unloaded: Sequence[str] = ()
+    """A note for each file with data that the nodes do not get."""
+
+    @property
+    def load_notes(self) -> list[str]:
+        """After the start, which files were loaded, and which were not."""
+        return [self.fleet.load_summary] if self.fleet.load_summary else list(self.unloaded)
 
     async def start(self) -> None:
         """Start all nodes, and wait until they are ready, were stopped, or run with `fleet.problems`.
@@ -65,12 +79,17 @@ class Nodes:
         If they cannot be started, ends them and raises UpError. Raises OSError.
         """
         self.fleet.is_restart = remembered(self.options.directory) is not None
-        failure = await _start(self.fleet)
+        try:
+            failure = await _start(self.fleet)
+        except SeedError as error:
+            await self.end()
+            raise UpError(str(error)) from None
         if failure:
             failure = _with_disk_error(failure, self.directory)  # Ending the nodes may free some space.
             await self.end()
             raise UpError(_explained(failure, self.options, self.directory))
         if not self.fleet.is_stopped:
+            finish_load(self.directory)
             remember(self.options.directory, self.to_remember)
             end_first_start(self.directory)
 
@@ -96,6 +115,7 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
     launch = _processes() if wanted.processes else _here()
     follow_installation()
     try:
+        options, unloaded = _with_files_to_load(options)
         last = remembered(options.directory)
         dropped: list[str] = []
         if last is not None:
@@ -105,7 +125,7 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
         for note in dropped:
             complain(note)
         chosen, options = options, with_bind_of_file(options)
-        with _directory(options.directory) as directory:
+        with loading_into(options), _directory(options.directory) as directory:
             if options.tls:
                 options = _with_certificates(options, directory)
             config = shared_config(options)
@@ -121,12 +141,26 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
             start = this_start(chosen, options.host, config)
             notes = left_out + notes_of(options, config, last)
             make_fleet = launch(options, plans)
-            return run_loop(lambda loop: use(Nodes(make_fleet(loop), options, directory, notes, start)))
+            return run_loop(
+                lambda loop: use(Nodes(make_fleet(loop), options, directory, notes, start, unloaded))
+            )
     except UpError as error:
         complain(str(error))
     except OSError as error:
         complain(_text_of(error))
     return 1
+
+
+def _with_files_to_load(options: UpOptions) -> tuple[UpOptions, list[str]]:
+    """The options without --load if the nodes have data, and the notes on files that are not loaded."""
+    if options.directory is not None:
+        undo_unfinished_load(options.directory)
+    if not options.load:
+        return options, unused_dump_notes(options)
+    if is_new(options):
+        return options, []
+    note = f"Not loaded, as {options.directory} has the data of an earlier start: {', '.join(options.load)}."
+    return replace(options, load=()), [note]
 
 
 @contextlib.contextmanager
@@ -209,7 +243,7 @@ def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
 async def _start(fleet: Fleet) -> str:
     """Start all nodes, and wait until they are ready or were stopped.
 
-    Returns why they cannot be started, or an empty text.
+    Returns why they cannot be started, or an empty text. Raises SeedError.
     """
     ready = asyncio.ensure_future(fleet.start())
     stopped = asyncio.ensure_future(fleet.wait_until_stopped())
@@ -221,6 +255,8 @@ async def _start(fleet: Fleet) -> str:
     error = None if ready.cancelled() else ready.exception()
     if error is None or fleet.is_stopped:
         return ""
+    if isinstance(error, SeedError):
+        raise error
     if isinstance(error, (UpError, StartError, RuntimeError)):
         return str(error) or "The nodes cannot be started."
     if isinstance(error, OSError):
@@ -264,6 +300,6 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
         return f"{describe_taken(missing, bus_ports, host)}\nNothing was started. {remedy}"
     if "not ready" in failure or "become ready" in failure:
         failure = "\n".join([failure, *foreign_addresses(options)])
-    if options.directory is not None:
+    if options.directory is not None and not options.load:
         failure += f"\nThe logs are in {directory}/<port>/."
     return failure

@@ -24,6 +24,7 @@ from pyredis_cluster.cli.up.report import NodeReport, report_of
 from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, state_of
+from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.system import Locate, unmoved
 
 if TYPE_CHECKING:
@@ -112,6 +113,14 @@ class UpNode(LocalNode):
             return False
         save, _ = shutdown_options(server.config, signal_name, keeps=self._options.directory is not None)
         return bool(server.config.save_points) if save is None else save
+
+    def save_seed(self) -> None:
+        """Write a primary's snapshot if that is how it keeps its data. Raises StartError."""
+        config = self.server.config
+        if self.is_replica or config.is_sentinel or config.flag("appendonly") or not config.save_points:
+            return
+        if not self.server.persistence.save():
+            raise StartError(self._explain_start())
 
     def is_kept(self) -> bool:
         """Whether a normal shutdown keeps all data."""

@@ -88,7 +88,7 @@ class UpOptions:
     `directives` are configuration lines for all nodes, which override `config_file`. With `tls`, the
     nodes accept only TLS connections, and `certificates` is the directory of their certificates. With
     `allows_faults`, the nodes have the command FAULT unless a directive says otherwise. They also have
-    the commands of the profile `check_for`.
+    the commands of the profile `check_for`. `load` has the files with their first data.
     """
 
     shape: Shape
@@ -103,6 +103,7 @@ class UpOptions:
     allows_faults: bool = False
     check_for: str = ""
     monitoring: Monitoring = field(default_factory=Monitoring)
+    load: tuple[str, ...] = ()
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -230,6 +231,7 @@ def _similar(name: str) -> str:
         "processes",
         "announce",
         "config",
+        "load",
         "json",
         "detach",
         "env",

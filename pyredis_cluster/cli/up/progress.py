@@ -73,6 +73,11 @@ class StartProgress:
         if is_shown and any(each.text == _LOADING for each in work.values()):
             self._advise()
 
+    def show_seed(self, text: str) -> None:
+        """Show how far the files of --load are."""
+        if self._show(text):
+            self._advise()
+
     def show_waiting(self, serving: int, total: int) -> None:
         """Show how many nodes serve clients."""
         self._show(f"waiting for the nodes to agree, {serving} of {total} serving")

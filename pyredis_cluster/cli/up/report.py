@@ -103,7 +103,11 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
 
 
 def json_line(
-    options: UpOptions, reports: Sequence[NodeReport], web: str = "", problems: Sequence[str] = ()
+    options: UpOptions,
+    reports: Sequence[NodeReport],
+    web: str = "",
+    problems: Sequence[str] = (),
+    load_notes: Sequence[str] = (),
 ) -> str:
     """The line that `up --json` prints when all nodes are ready, or run with these `problems`.
 
@@ -149,6 +153,8 @@ def json_line(
         }
     if web:
         result["web"] = web
+    if load_notes:
+        result["load"] = " ".join(load_notes)
     return json.dumps(result | {"directory": options.directory, "ready": not problems, "problems": problems})
 
 

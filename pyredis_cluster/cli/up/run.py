@@ -90,12 +90,12 @@ async def _serve(nodes: Nodes, wanted: Wanted, announce: Callable[[str], None]) 
 
 def _table(nodes: Nodes, web: str, *more_notes: str, end: str = "Ctrl-C") -> str:
     fleet = nodes.fleet
-    notes = [*map(printable, fleet.notes), *nodes.notes, *more_notes]
+    notes = [*map(printable, fleet.notes + nodes.load_notes), *nodes.notes, *more_notes]
     return table(nodes.options, fleet.reports, notes, end=end, web=web, problems=fleet.problems)
 
 
 def _json_line(nodes: Nodes, web: str) -> str:
-    return json_line(nodes.options, nodes.fleet.reports, web, nodes.fleet.problems)
+    return json_line(nodes.options, nodes.fleet.reports, web, nodes.fleet.problems, nodes.load_notes)
 
 
 def _page(nodes: Nodes, wanted: Wanted) -> contextlib.AbstractAsyncContextManager[str]:

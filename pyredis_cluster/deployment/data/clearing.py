@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.local_client import LocalClient
@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 
-def clear(server: Server, settings: Mapping[str, object]) -> None:
-    """Delete all data, and reset the users, the statistics, and the directives to `settings`."""
+def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[Server], None]) -> None:
+    """Call `reset_data`, and reset scripts, users and statistics, and the directives to `settings`."""
     config, state = server.config, server.state
     settings = _with_role(settings, server)
     if config.values != settings:
@@ -21,22 +21,23 @@ def clear(server: Server, settings: Mapping[str, object]) -> None:
             if config.value(name) != value:
                 config.put(name, value)
     state.users.restore()
+    if state.scripting is not None:
+        _run(server, [("SCRIPT", "FLUSH")])
     if not config.is_sentinel:
-        _delete_data(server)
+        reset_data(server)
     server.close_node_clients()
     server.persistence.forget_saves()
-    _forget_history(state)
+    forget_history(state)
 
 
 def was_used(server: Server, settings: Mapping[str, object]) -> bool:
-    """Whether anything has happened to a server since `clear`, which zeroes its statistics."""
+    """Whether a server has had clients or commands since `clear`, which zeroes its statistics."""
     state, statistics = server.state, server.state.statistics
     return bool(
         statistics.connections_received
         or statistics.net_input_bytes
         or statistics.total_error_replies
         or state.table.total_calls()
-        or any(db.values for db in state.keyspace.databases)
         or server.config.values != _with_role(settings, server)
     )
 
@@ -45,22 +46,24 @@ def _with_role(settings: Mapping[str, object], server: Server) -> Mapping[str, o
     return {**settings, "replicaof": server.config.value("replicaof")}
 
 
-def _delete_data(server: Server) -> None:
-    """Delete keys, functions and scripts by commands, which replicas and the AOF get, too."""
-    state = server.state
-    requests: list[Sequence[str | bytes]] = [("SCRIPT", "FLUSH")] if state.scripting is not None else []
-    if server.replication_roles.primary is None:
-        requests += state.modules.clearing_requests()
-        requests.append(("FLUSHALL", "SYNC"))
-        if state.function_libraries:
-            requests.append(("FUNCTION", "FLUSH"))
-    if requests:
-        with LocalClient(server) as client:
-            for request in requests:
-                client.run(*request)
+def delete_data(server: Server) -> None:
+    """On a primary, delete keys and functions by commands, which replicas and the AOF get, too."""
+    if server.replication_roles.primary is not None:
+        return
+    requests = [*server.state.modules.clearing_requests(), [b"FLUSHALL", b"SYNC"]]
+    if server.state.function_libraries:
+        requests.append([b"FUNCTION", b"FLUSH"])
+    _run(server, requests)
 
 
-def _forget_history(state: ServerState) -> None:
+def _run(server: Server, requests: Sequence[Sequence[str | bytes]]) -> None:
+    with LocalClient(server) as client:
+        for request in requests:
+            client.run(*request)
+
+
+def forget_history(state: ServerState) -> None:
+    """Zero the statistics, and empty logs such as SLOWLOG."""
     state.acl_log.entries.clear()
     state.reset_statistics()
     state.slowlog.clear()

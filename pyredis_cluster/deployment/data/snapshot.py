@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
@@ -100,6 +100,12 @@ def take(server: Server) -> Data:
     return Data(databases, tuple(state.function_libraries), timed_hashes, state.modules.restoring_requests())
 
 
+def scripts_of(server: Server) -> set[bytes]:
+    """The sources in a server's script cache."""
+    engine: Any = server.state.scripting
+    return {code.source for code in engine.scripts.known.values()} if engine else set()
+
+
 def put_back(server: Server, data: Data) -> None:
     """Replace all data of a server with `data`. Its replicas and its append-only file get the change, too.
 
@@ -120,9 +126,17 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
     Commands of a client could be refused, because a slot is migrating or has another owner, or for lack of
     memory.
     """
-    session = ReplaySession(server.state, NoConnection(), _SESSION_ID, _failed)
+    failures = []
+
+    def note_failure(argv: list[bytes], error: CommandError) -> None:
+        failures.append(f"{b' '.join(argv[:2]).decode(errors='backslashreplace')} has failed: {error}")
+        raise StateError(failures[-1])  # This skips the other requests, but `work` only logs it.
+
+    session = ReplaySession(server.state, NoConnection(), _SESSION_ID, note_failure)
     server.work(session.apply, (requests,))
     session.running_argv = []  # It may be large, and only the garbage collector frees the session.
+    if failures:
+        raise StateError(failures[0])
 
 
 def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:
@@ -145,7 +159,3 @@ def _payload(value: Value) -> bytes:
     from pyredis_cluster.persistence.rdb.dump import dump_payload
 
     return dump_payload(value, compress=False)
-
-
-def _failed(argv: list[bytes], error: CommandError) -> None:
-    raise StateError(f"{argv[0].decode()} of a snapshot: {error}")

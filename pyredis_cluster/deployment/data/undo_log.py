@@ -118,9 +118,13 @@ class View:
         """The keyspace that has the unchanged keys. Its server may have ended."""
         return self._log.keyspace
 
+    def written(self) -> set[Location]:
+        """The keys that may have changed. O(their number)."""
+        return set(self._log.since(self))
+
     def changed(self) -> set[Location]:
         """The keys that may have changed, or expire soon. O(their number)."""
-        locations = set(self._log.since(self))
+        locations = self.written()
         for db in self.keyspace.databases:
             if db.values:
                 locations.update((db.index, key) for key in _expiring_keys(db))

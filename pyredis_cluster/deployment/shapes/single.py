@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Any, Final, Generic
 
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
 from pyredis_cluster.deployment.endpoint import Endpoint
-from pyredis_cluster.deployment.node import LocalNode, mark_as_new, needs_clearing, prepare_clearing
+from pyredis_cluster.deployment.node import (
+    LocalNode,
+    Member,
+    clear_to_seed,
+    mark_as_new,
+    needs_clearing,
+    prepare_clearing,
+)
 from pyredis_cluster.deployment.partitions import cut
 from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import (
@@ -17,6 +24,7 @@ from pyredis_cluster.deployment.readiness import (
     is_ready,
     members_among,
     progress_of,
+    shards_of,
     state_of,
     states_of,
 )
@@ -24,6 +32,7 @@ from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.seeding import Seeding
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 STEP_LIMIT_S: Final = 60.0
@@ -41,6 +50,8 @@ class Deployment(Generic[MemberT]):
         self.nodes = list(nodes)
         """All nodes, also those that are down."""
         self.endpoint: Endpoint[MemberT] | None = None
+        """The owner may set it before the start."""
+        self.seeding: Seeding | None = None
         """The owner may set it before the start."""
         self.has_ended = False
         self.on_end: list[Callable[[], object]] = []
@@ -63,7 +74,7 @@ class Deployment(Generic[MemberT]):
         return [node for node in self.nodes if node.is_up]
 
     async def _each(
-        self, nodes: Iterable[MemberT], function: Callable[..., Any], *arguments: object
+        self, nodes: Iterable[Member], function: Callable[..., Any], *arguments: object
     ) -> list[Any]:
         """Call a function on these nodes, at the same time if they have their own processes."""
         if self.place.is_local:
@@ -73,7 +84,16 @@ class Deployment(Generic[MemberT]):
     async def start(self) -> None:
         """Start all nodes, and wait until they serve clients. Raises StartError."""
         await self._start_all(self._launch, forget=False)
+        await self._load_seed()
         await self._each(self.running, mark_as_new)
+
+    async def _load_seed(self) -> None:
+        if self.seeding is None:
+            return
+        servers = [each for each in await states_of(self.nodes) if each.watched is None]
+        await self.seeding.load(shards_of(self.nodes, servers), self._catch_up)
+        if not self.seeding.may_be_reset:
+            self.seeding = None  # This frees its copy of the data.
 
     async def _start_all(self, launch: Callable[[], Any], *, forget: bool) -> None:
         async def start() -> None:
@@ -181,6 +201,7 @@ class Deployment(Generic[MemberT]):
             await self._cancel_operations()
             await self._take_nodes(self._first_nodes)
             await self._start_all(self._launch_as_at_first, forget=True)
+            await self._load_seed()
             await self._each(self.running, mark_as_new)
             self.place.timeline.begin()
 
@@ -190,7 +211,7 @@ class Deployment(Generic[MemberT]):
         await self._launch()
 
     async def clear(self) -> bool:
-        """Heal the nodes, and empty them if that makes them as they were at first. Returns whether it did.
+        """Heal the nodes, and clear them if that makes them as they were at first. Returns whether it did.
 
         For one server in this process, this only waits if it is paused, has faults, or has input left.
         """
@@ -210,12 +231,16 @@ class Deployment(Generic[MemberT]):
 
     async def _clear_used_shards(self, states: Sequence[State]) -> None:
         """Clear whole shards, because only its primary can empty a replica."""
-        shard_of = {each.port: each.primary[1] if each.primary else each.port for each in states}
-        used = {shard_of[node.port] for node in self.nodes if await node.call(needs_clearing)}
-        nodes = [node for node in self.nodes if shard_of[node.port] in used]
-        await self._each([node for node in nodes if node.port in used], LocalNode.clear)
+        used = []
+        for shard in shards_of(self.nodes, states):
+            if any([await node.call(needs_clearing) for node in shard.nodes]):
+                used.append(shard)
+        if self.seeding is not None:
+            for shard in used:
+                await self.seeding.gather_changes(shard)
+        await self._each([shard.primary for shard in used], clear_to_seed)
         await self._catch_up()  # first, so that the replicas' statistics do not count the FLUSHALL
-        await self._each([node for node in nodes if node.port not in used], LocalNode.clear)
+        await self._each([node for shard in used for node in shard.replicas], clear_to_seed)
 
     def _have_first_roles(self, states: Sequence[State]) -> bool:
         return states[0].primary is None

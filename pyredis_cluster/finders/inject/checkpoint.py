@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked, scripts_of
 from pyredis_cluster.deployment.data.undo_log import Copies, Kept, Location, View, copy_of, loaded, shelve
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -29,7 +29,7 @@ class Checkpoint:
         self._views = [View(state.keyspace) for state in states]
         self._timed: Kept = {}
         """The restored keys that expire. The views have them with later expiry times."""
-        self._scripts = {source for node in self._primaries() for source in _scripts_of(node)}
+        self._scripts = {source for node in self._primaries() for source in scripts_of(node.server)}
         if states:
             states[0].update_time()
             self._time_ms = states[0].keyspace.now_ms
@@ -119,13 +119,8 @@ class Checkpoint:
     def load_scripts(self) -> None:
         """Give each primary the earlier scripts, which a restart has removed."""
         for node in self._primaries():
-            for source in self._scripts - _scripts_of(node):
+            for source in self._scripts - scripts_of(node.server):
                 node.run("SCRIPT", "LOAD", source)
-
-
-def _scripts_of(node: LocalNode) -> set[bytes]:
-    engine: Any = node.server.state.scripting
-    return {code.source for code in engine.scripts.known.values()} if engine else set()
 
 
 def _owns(server: Server, key: bytes) -> bool:

@@ -23,19 +23,25 @@ class Handover:
 
     def move_keys(self, server: Server, *, is_replica: bool) -> list[tuple[int, bytes]]:
         """Give the keys to a server that has loaded `rdb`. Returns those that it drops as expired."""
-        keyspace, log = server.state.keyspace, self._keyspace.undo_log
-        if log is not None:
-            log.detach()
-        for db, old in zip(keyspace.databases, self._keyspace.databases, strict=True):
-            old.forget_caches()
-            db.swap_contents(old)
-        if log is not None:
-            log.attach(keyspace)
-        if server.state.maxmemory:
-            server.state.eviction.count_anew()
+        move_contents(self._keyspace, server)
+        keyspace = server.state.keyspace
         due = [(db, key) for db in keyspace.databases if not is_replica for key in sorted(db.due_keys())]
         expired = [(db.index, key) for db, key in due if db.peek_only(key) is None]
         for number, key in expired:
             keyspace.databases[number].discard(key)
         server.loading.keys_loaded, server.loading.keys_expired = keyspace.key_count(), len(expired)
         return expired
+
+
+def move_contents(old: Keyspace, server: Server) -> None:
+    """Give an empty server the keys and the undo log of one that has ended."""
+    keyspace, log = server.state.keyspace, old.undo_log
+    if log is not None:
+        log.detach()
+    for db, old_db in zip(keyspace.databases, old.databases, strict=True):
+        old_db.forget_caches()
+        db.swap_contents(old_db)
+    if log is not None:
+        log.attach(keyspace)
+    if server.state.maxmemory:
+        server.state.eviction.count_anew()

@@ -19,11 +19,11 @@ from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.server.errors import StartError
+from pyredis_cluster.server.errors import SeedError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
-from pyredis_cluster.testing.servers.node import Node, Surroundings
+from pyredis_cluster.testing.servers.node import Node, Surroundings, config_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.tls.certificates import Certificates
 
 _NodeT = TypeVar("_NodeT", bound=Node)
+
+SeedFiles = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
 _STARTS_TRIED = 5
 _COMPLAINTS_SHOWN = 10
@@ -66,6 +68,13 @@ def profile_of(hosted: str | os.PathLike[str] | None) -> Profile | None:
     return load_profile(os.fspath(hosted))
 
 
+def paths_in(load: SeedFiles | None) -> list[str]:
+    """Read the option `load`. Raises TypeError."""
+    if isinstance(load, str | os.PathLike):
+        return [os.fspath(load)]
+    return [os.fspath(path) for path in load or ()]
+
+
 def _remove(directory: str, owner_id: int) -> None:
     if os.getpid() == owner_id:  # A forked process also runs finalizers when it exits.
         shutil.rmtree(directory, ignore_errors=True)
@@ -77,7 +86,7 @@ class Hosted(ABC, Generic[_NodeT]):
     They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
     free, too. Random decisions inside the servers follow from `seed`. With `tls`, all connections use TLS.
     With `endpoint`, a further free port follows the primary, which is replaced after `down_after_ms`.
-    With a `profile`, they stand in for that service, behind an endpoint.
+    With a `profile`, they stand in for that service, behind an endpoint. They start with the data in `load`.
     """
 
     def __init__(
@@ -91,6 +100,7 @@ class Hosted(ABC, Generic[_NodeT]):
         endpoint: bool | str = False,
         down_after_ms: int = 0,
         profile: Profile | None = None,
+        load: SeedFiles | None = None,
     ) -> None:
         if profile is not None and endpoint is not False:
             raise ValueError("`hosted` has an endpoint already, which behaves as that of the service")
@@ -100,6 +110,11 @@ class Hosted(ABC, Generic[_NodeT]):
         self._ports = ports
         self._with_bus = with_bus
         self._seed = seed
+        self._files_to_load = paths_in(load)
+        self.load_time_ms: int | None = None
+        """The Unix time from which the TTLs in `load` count, if that is not the start."""
+        self.load_summary = ""
+        """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self._tls = tls
         self._profile = profile
         self._old_connections = old_connections_of(endpoint) if profile is None else profile.old_connections
@@ -136,7 +151,7 @@ class Hosted(ABC, Generic[_NodeT]):
         return (self.nodes[0].host, endpoint.port) if endpoint is not None else None
 
     async def reset(self) -> None:
-        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+        """Return to the state after the start: the original nodes, roles, slots and data, without faults.
 
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
@@ -163,7 +178,10 @@ class Hosted(ABC, Generic[_NodeT]):
                 perform = Operations(deployment).perform
                 self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
-                await deployment.start()
+                await self._start_nodes()
+            except SeedError:
+                self._end()
+                raise
             except StartError as error:
                 reasons = [line for node in self.nodes for line in node.log if " # " in line]
                 self._end()
@@ -178,6 +196,21 @@ class Hosted(ABC, Generic[_NodeT]):
                 for callback in EVERYWHERE.on_start:
                     callback(self)
                 return
+
+    async def _start_nodes(self) -> None:
+        if self._files_to_load:
+            await self._read_seed()
+        await self.deployment.start()
+
+    async def _read_seed(self) -> None:
+        from pyredis_cluster.deployment.seed.reading import SeedReader
+        from pyredis_cluster.deployment.seeding import Seeding
+
+        clock = self.surroundings.clock
+        now_ms = self.load_time_ms or getattr(clock, "data_unix_ns", clock.unix_ns)() // 1_000_000
+        reader = SeedReader(config_of(self.nodes[0]), now_ms)
+        seed, self.load_summary = await reader.read(self._files_to_load)
+        self.deployment.seeding = Seeding(seed, keeps_expiry_times=self.load_time_ms is None)
 
     def _create_certificates(self) -> Certificates:
         # Imported here, as most tests need no certificates.

@@ -16,7 +16,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, profile_of
+from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
@@ -71,6 +71,8 @@ class Cluster(Hosted[ClusterNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
+
     With `endpoint=True`, `url` and `client` use one further address, which always leads to a running node,
     even after `replace_node` has replaced them all.
 
@@ -97,6 +99,7 @@ class Cluster(Hosted[ClusterNode]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
+        load: SeedFiles | None = None,
     ) -> None:
         profile = profile_of(hosted)
         primaries, replicas_per_primary = cluster_counts(primaries, replicas_per_primary, profile)
@@ -110,7 +113,14 @@ class Cluster(Hosted[ClusterNode]):
                 raise ValueError(f"{name} of a cluster cannot be set: {reason}")
         count = primaries * (1 + replicas_per_primary)
         super().__init__(
-            count, ports=ports, seed=seed, with_bus=True, tls=tls, endpoint=endpoint, profile=profile
+            count,
+            ports=ports,
+            seed=seed,
+            with_bus=True,
+            tls=tls,
+            endpoint=endpoint,
+            profile=profile,
+            load=load,
         )
         self._primary_count = primaries
         self._directives: dict[str, DirectiveValue] = {

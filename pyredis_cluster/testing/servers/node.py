@@ -330,6 +330,11 @@ class Node(LocalNode):
         }
 
 
+def config_of(node: Node) -> Config:
+    """The configuration with which a node starts. Raises ValueError."""
+    return node._configured()
+
+
 def _tls_directives(certificates: Certificates, port: int) -> dict[str, DirectiveValue]:
     """The directives with which a server uses TLS for everything."""
     return {"tls-port": port, "tls-cluster": True, "tls-replication": True, **certificates.directives}

@@ -14,7 +14,7 @@ from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, profile_of
+from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import (
@@ -81,6 +81,8 @@ class SentinelGroup(Hosted[Node]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
+    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
+
     By default there are two replicas and three sentinels. With `sentinels=0` there are only a primary and its
     replicas. Connect with `primary.client()` then.
 
@@ -119,6 +121,7 @@ class SentinelGroup(Hosted[Node]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
+        load: SeedFiles | None = None,
     ) -> None:
         if (profile := profile_of(hosted)) is not None:
             profile.shape_among("replicated")
@@ -134,6 +137,7 @@ class SentinelGroup(Hosted[Node]):
             endpoint=endpoint,
             down_after_ms=down_after_ms,
             profile=profile,
+            load=load,
         )
         self.master_name = master_name
         self._replica_count = replicas

@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, profile_of
+from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
@@ -39,8 +39,15 @@ class ServerNode(Node):
             self.end_faults()
 
     async def reset(self) -> None:
-        """Return to the state after the start: a primary without data, with its original configuration."""
+        """Return to the state after the start: a primary with its original data and configuration."""
         await self.deployment.reset()
+
+
+def _has_loaded_files(node: Node) -> bool:
+    state = node.server.state
+    if state.keyspace.key_count() or state.function_libraries or state.modules.restoring_requests():
+        return True
+    return os.path.exists(node.server.config.path("dbfilename"))
 
 
 class Server(Hosted[ServerNode]):
@@ -56,6 +63,8 @@ class Server(Hosted[ServerNode]):
 
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
+
+    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
 
     With `endpoint=True`, `url` names a further port. For one that follows a failover, the server needs a
     replica: `SentinelGroup(replicas=1, sentinels=0, endpoint=True)`.
@@ -80,12 +89,20 @@ class Server(Hosted[ServerNode]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
+        load: SeedFiles | None = None,
     ) -> None:
         profile = profile_of(hosted)
         self._is_cluster = profile is not None and "replicated" not in profile.shapes
         ports = [port] if port else None
         super().__init__(
-            1, ports=ports, seed=seed, with_bus=self._is_cluster, tls=tls, endpoint=endpoint, profile=profile
+            1,
+            ports=ports,
+            seed=seed,
+            with_bus=self._is_cluster,
+            tls=tls,
+            endpoint=endpoint,
+            profile=profile,
+            load=load,
         )
         self._directives = with_version(config, redis_version, valkey_version, modules)
         if self._is_cluster:
@@ -95,6 +112,15 @@ class Server(Hosted[ServerNode]):
         directory = self._directives.get("dir")
         if directory is not None and not os.path.isdir(str(directory)):
             raise ValueError(f"dir {str(directory)!r}: no such directory")
+        if directory is not None and load:
+            raise ValueError("`load` cannot be used with `dir`: the server would overwrite the files there")
+
+    async def _start_nodes(self) -> None:
+        await super()._start_nodes()
+        if "dir" in self._directives and _has_loaded_files(self.nodes[0]):
+            from pyredis_cluster.deployment.seeding import keep_present_data
+
+            keep_present_data(self.nodes[0])  # Emptying the server would empty these files, too.
 
     def _deploy(self, place: Place[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
         node = self._new_node(ports[0])

@@ -1,0 +1,1 @@
+"""The data with which a deployment starts, and to which a reset returns."""

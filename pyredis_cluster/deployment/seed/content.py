@@ -1,0 +1,51 @@
+"""The data of a seed, apart from any server."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.deployment.data.snapshot import scripts_of
+from pyredis_cluster.deployment.data.undo_log import Copy, Location, copy_of
+from pyredis_cluster.protocol.slots import key_slot
+
+if TYPE_CHECKING:
+    from pyredis_cluster.server.server import Server
+
+
+@dataclass(frozen=True, slots=True)
+class Seed:
+    """Keys, and the definitions that belong to all shards. The keys' TTLs count from `time_ms`."""
+
+    keys: Mapping[Location, Copy]
+    time_ms: int
+    functions: Sequence[bytes]
+    scripts: Sequence[bytes]
+    of_modules: Sequence[list[bytes]]
+    """The requests that create the state of modules apart from the keys, such as indexes."""
+
+    @classmethod
+    def of(cls, server: Server) -> Seed:
+        """Copy the data of a server. O(data)."""
+        state = server.state
+        state.update_time()
+        keys = {}
+        for db in state.keyspace.databases:
+            for key in db.values:
+                if db.peek_only(key) is not None and (copy := copy_of(db, key)):
+                    keys[db.index, key] = copy
+        return cls(
+            keys,
+            state.keyspace.now_ms,
+            list(state.function_libraries),
+            sorted(scripts_of(server)),
+            state.modules.restoring_requests(),
+        )
+
+    def split(self, owners: Sequence[int]) -> dict[int, Seed]:
+        """The part of each shard, given the port of each slot's owner. O(keys)."""
+        parts: dict[int, dict[Location, Copy]] = {port: {} for port in owners}
+        for location, copy in self.keys.items():
+            parts[owners[key_slot(location[1])]][location] = copy
+        return {port: replace(self, keys=keys) for port, keys in parts.items()}

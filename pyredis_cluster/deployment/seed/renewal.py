@@ -1,0 +1,68 @@
+"""Decides at which resets the keys of a seed get their full TTL back.
+
+Renewing all of them each time would make a reset as slow as the seed is large. So a TTL may run down a
+little: by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Final
+
+from pyredis_cluster.deployment.data.undo_log import Copy, Location
+from pyredis_cluster.deployment.seed.content import Seed
+
+_DRIFT_MS_PER_KEY: Final = 0.2
+"""About twenty times what the renewal of a key takes."""
+_MOST_DRIFT: Final = 0.1
+
+
+@dataclass(slots=True)
+class _Group:
+    """Keys whose TTLs differ by less than a factor of two."""
+
+    allowed_drift_ms: float
+    renewed_ms: int
+    locations: list[Location] = field(default_factory=list)
+
+
+class Renewal:
+    """The schedule for the keys of `seed`, which have their full TTL at `now_ms`."""
+
+    def __init__(self, seed: Seed, now_ms: int) -> None:
+        timed = {location: copy for location, copy in seed.keys.items() if copy.is_timed}
+        self._groups: dict[int, _Group] = {}
+        for location, copy in timed.items():
+            expires_ms = _first_expiry_ms(copy)
+            if expires_ms is None:
+                continue
+            magnitude = (expires_ms - seed.time_ms).bit_length()
+            if magnitude not in self._groups:
+                shortest_ttl_ms = 2 ** (magnitude - 1)
+                drift_ms = min(_DRIFT_MS_PER_KEY * len(timed), _MOST_DRIFT * shortest_ttl_ms)
+                self._groups[magnitude] = _Group(drift_ms, now_ms)
+            self._groups[magnitude].locations.append(location)
+
+    def is_due(self, now_ms: int) -> bool:
+        """Whether any key must be renewed."""
+        return bool(self._due_groups(now_ms))
+
+    def take_due(self, now_ms: int) -> list[Location]:
+        """The keys that the caller must renew now."""
+        locations = []
+        for group in self._due_groups(now_ms):
+            group.renewed_ms = now_ms
+            locations += group.locations
+        return locations
+
+    def _due_groups(self, now_ms: int) -> list[_Group]:
+        # A test may also have set the time back.
+        groups = self._groups.values()
+        return [group for group in groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
+
+
+def _first_expiry_ms(copy: Copy) -> int | None:
+    times = [copy.expires_ms]
+    if not isinstance(copy.content, bytes):
+        times.append(copy.content.next_ms())
+    return min(filter(None, times), default=None)

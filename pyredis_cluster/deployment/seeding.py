@@ -1,0 +1,175 @@
+"""Spreads a seed over the shards of a deployment whose nodes have just started."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.deployment.data.clearing import forget_history
+from pyredis_cluster.deployment.node import LocalNode, delete_snapshot, driver_of
+from pyredis_cluster.deployment.readiness import Shard
+from pyredis_cluster.deployment.seed.content import Seed
+from pyredis_cluster.deployment.seed.seeded_data import SeededData
+from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.server.errors import SeedError, StateError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.undo_log import Location
+
+CatchUp = Callable[[], Awaitable[None]]
+"""Waits until all replicas have the data of their primaries."""
+
+
+class Seeding:
+    """`show_progress` often gets a text that says how far the first `load` is.
+
+    Unless the nodes `may_be_reset`, they do not follow their changes, which would take ever more memory.
+    The first load `keeps_expiry_times`, or else moves them as a reset does, so that the TTLs stay the same.
+    """
+
+    def __init__(
+        self,
+        seed: Seed,
+        show_progress: Callable[[str], None] = lambda text: None,
+        *,
+        may_be_reset: bool = True,
+        keeps_expiry_times: bool = True,
+    ) -> None:
+        self._seed = seed
+        self._show_progress = show_progress
+        self.may_be_reset = may_be_reset
+        self._parts: dict[int, Seed] = {}
+        """The part of each shard, by the port of its first primary."""
+        self._keeps_expiry_times = keeps_expiry_times
+        self._is_first = True
+        self._written_count = 0
+
+    async def load(self, shards: Sequence[Shard], catch_up: CatchUp) -> None:
+        """Give empty nodes the seed. Raises SeedError."""
+        if self._is_first:
+            self._parts = await self._split(shards)
+        try:
+            for shard in shards:
+                await self._load_shard(shard, catch_up)
+        except StateError as error:
+            raise SeedError(f"Cannot load the seed: {error}") from None
+        self._is_first = False
+
+    async def _split(self, shards: Sequence[Shard]) -> dict[int, Seed]:
+        if not shards:
+            raise SeedError("Cannot load a seed into a replica, which gets the data of its primary.")
+        if len(shards) == 1:
+            return {shards[0].primary.port: self._seed}
+        owners = [0] * SLOT_COUNT
+        for shard in shards:
+            for slot in await shard.primary.call(_slots_of):
+                owners[slot] = shard.primary.port
+        return self._seed.split(owners)
+
+    async def _load_shard(self, shard: Shard, catch_up: CatchUp) -> None:
+        if all([await node.call(_can_take_over) for node in shard.nodes]):
+            await self._take_over(shard, catch_up)
+        else:
+            await self._fill(shard, catch_up)
+        for node in shard.nodes:
+            await node.call(_finish, self.may_be_reset)
+
+    async def _fill(self, shard: Shard, catch_up: CatchUp) -> None:
+        part = self._parts[shard.primary.port]
+        nodes = shard.nodes if self.may_be_reset else [shard.primary]
+        for node in nodes:
+            await node.call(_assign, part, self._is_first and self._keeps_expiry_times)
+        await shard.primary.call(_begin_filling)
+        while count := await shard.primary.call(_fill):
+            await catch_up()  # A replica that falls far behind would be disconnected.
+            await asyncio.tasks.sleep(0)
+            self._count_written(count)
+        await catch_up()
+        for node in nodes:
+            await node.call(_finish_filling)
+
+    def _count_written(self, count: int) -> None:
+        if self._is_first:
+            self._written_count += count
+            self._show_progress(f"loading keys ({100 * self._written_count // len(self._seed.keys)} %)")
+
+    async def _take_over(self, shard: Shard, catch_up: CatchUp) -> None:
+        """After a reset has restarted the nodes, repair their earlier data instead of writing it all."""
+        for node in shard.nodes:
+            await node.call(_take_over)
+        await self.gather_changes(shard)
+        await shard.primary.call(_restore)
+        await catch_up()
+        for node in shard.replicas:
+            await node.call(_restore)
+
+    async def gather_changes(self, shard: Shard) -> None:
+        """Before a primary returns to the seed, tell it which keys have changed on its replicas."""
+        for node in shard.replicas:
+            await shard.primary.call(_add_changes, await node.call(_take_changes))
+
+
+def keep_present_data(node: LocalNode) -> None:
+    """Make the data that a single server has loaded from its own files its seed."""
+    _assign(node, Seed.of(node.server), keeps_expiry_times=True)
+    _finish_filling(node)
+
+
+def _data_of(node: LocalNode) -> SeededData:
+    assert node.seeded_data is not None
+    return node.seeded_data
+
+
+def _slots_of(node: LocalNode) -> list[int]:
+    state = driver_of(node).core.state
+    return [slot for slot, owner in enumerate(state.slots) if owner is state.myself]
+
+
+def _assign(node: LocalNode, part: Seed, keeps_expiry_times: bool) -> None:
+    node.server.state.update_time()
+    now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
+    node.seeded_data = SeededData(part, now_ms)
+
+
+def _begin_filling(node: LocalNode) -> None:
+    _data_of(node).begin_filling(node.server)
+
+
+def _fill(node: LocalNode) -> int:
+    return _data_of(node).fill(node.server)
+
+
+def _finish_filling(node: LocalNode) -> None:
+    _data_of(node).finish_filling(node.server)
+
+
+def _can_take_over(node: LocalNode) -> bool:
+    if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
+        return False
+    return node.seeded_data is not None and node.seeded_data.is_following
+
+
+def _take_over(node: LocalNode) -> None:
+    _data_of(node).take_over(node.server)
+    delete_snapshot(node)  # With the empty file of its first sync, a restarted replica would lack the keys.
+
+
+def _take_changes(node: LocalNode) -> set[Location]:
+    return _data_of(node).take_changes()
+
+
+def _add_changes(node: LocalNode, locations: set[Location]) -> None:
+    _data_of(node).also_changed |= locations
+
+
+def _restore(node: LocalNode) -> None:
+    _data_of(node).restore(node.server)
+
+
+def _finish(node: LocalNode, may_be_reset: bool) -> None:
+    forget_history(node.server.state)
+    if may_be_reset:
+        node.server.persistence.changes_are_saved()
+    else:
+        node.seeded_data = None

@@ -1,0 +1,125 @@
+"""Which files `load` accepts, and how it explains those that it cannot load."""
+
+import codecs
+import gzip
+import time
+
+import pytest
+
+from pyredis_cluster import Cluster, Server
+from pyredis_cluster.server.errors import StartError
+from tests.support.wire import encode
+
+LINES = '# users\n\nSET name "Zoë B"\n  // queues\nRPUSH jobs a "b\\nc"\n'
+RESP = encode(["SET", "name", "Zoë B".encode()]) + encode(["RPUSH", "jobs", "a", "b\nc"])
+LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+
+
+def dump_of(folder, *commands, **options):
+    folder.mkdir(exist_ok=True)
+    with Server(config={"dir": str(folder)}, **options) as server:
+        for command in (*commands, ["SAVE"]):
+            server.run(*command)
+    return folder / "dump.rdb"
+
+
+def failure_of(servers):
+    with pytest.raises(StartError) as raised, servers:
+        pass
+    return str(raised.value)
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        pytest.param(LINES.encode(), id="lines"),
+        pytest.param(codecs.BOM_UTF8 + LINES.replace("\n", "\r\n").strip().encode(), id="Notepad"),
+        pytest.param(LINES.encode("utf-16"), id="PowerShell"),
+        pytest.param(f"AUTH secret\nMULTI\n{LINES}EXEC\nBLPOP none 0\nSAVE\nQUIT".encode(), id="session"),
+        pytest.param(RESP, id="RESP"),
+        pytest.param(b"# made by hand\n" + RESP.replace(b"\r\n", b"\n"), id="RESP after git"),
+    ],
+)
+def test_files_of_commands(tmp_path, content):
+    (tmp_path / "seed.rdb").write_bytes(content)
+    with Server(load=tmp_path / "seed.rdb") as server:
+        assert server.run("GET", "name") == "Zoë B".encode()
+        assert server.run("LRANGE", "jobs", 0, -1) == [b"a", b"b\nc"]
+
+
+@pytest.mark.slow
+def test_a_long_script(tmp_path):
+    (tmp_path / "seed").write_text("EVAL \"for n = 1, 20000 do redis.call('INCR', 'n') end\" 0\nINCR n")
+    with Server(load=tmp_path / "seed", config={"busy-reply-threshold": 1}) as server:
+        assert server.run("GET", "n") == b"20001"
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"SET a 1\n\nLPUSH a 2", "line 3: WRONGTYPE"),
+        (b'SET a "1', "line 1: unbalanced quotes"),
+        (b"MULTI\nSET a x\nINCR a\nEXEC", "line 3: ERR value is not an integer"),
+        (b"PING\nMULTI\nSET a 1", "line 2: MULTI has no EXEC"),
+        (b"CONFIG SET maxmemory 1", "line 1: CONFIG SET cannot be part of a seed"),
+        (b"SUBSCRIBE a", "line 1: SUBSCRIBE cannot be part of a seed"),
+        (b"JSON.SET a $ 1", "--modules all"),
+        (b"SELECT 1", "line 1: the file uses a database that does not exist here: this cluster has 1"),
+        (RESP + b"NOTHING", "line 18: ERR unknown command"),
+        (RESP[:-4], "line 8: an argument does not have the 3 bytes"),
+        (b"*2\r\n$3\r\nGET\r\n", "line 1: the RESP command has fewer arguments"),
+        (gzip.compress(RESP, mtime=0), "Is the file compressed?"),
+        (b"REDIS0014\xff", "--redis-version 8.8"),
+        (b"REDIS0011\x00\x01k\x05ab", "byte 15, key 'k': the file ends too early"),
+        (b"REDIS0011\xff12345678", "Wrong RDB checksum"),
+        (b"REDIS0011\xfe\x01", "this cluster has 1 database"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_a_bad_file_stops_the_start(tmp_path, content, cause):
+    (tmp_path / "seed").write_bytes(content)
+    text = failure_of(Cluster(load=tmp_path / "seed"))
+    assert text.startswith(f"Cannot load {tmp_path / 'seed'}")
+    assert cause in text
+
+
+def test_a_missing_file_or_module(tmp_path):
+    assert "No such file" in failure_of(Server(load=tmp_path / "none"))
+    text = failure_of(Server(load=dump_of(tmp_path, ["JSON.SET", "doc", "$", 1], modules="json")))
+    assert "key 'doc'" in text
+    assert "--modules all" in text
+
+
+@pytest.mark.slow
+def test_all_shards_get_the_functions_and_indexes_of_several_dumps(tmp_path):
+    shared = ["FUNCTION", "LOAD", LIBRARY], ["FT.CREATE", "all", "SCHEMA", "n", "NUMERIC"]
+    dumps = [dump_of(tmp_path / key, *shared, ["HSET", key, "n", 1], modules="search") for key in "ab"]
+    with Cluster(primaries=2, load=dumps, modules="search") as cluster:
+        for node in cluster.nodes:
+            assert (node.run("DBSIZE"), len(node.run("FUNCTION", "LIST"))) == (1, 1)
+        assert cluster.nodes[0].client().ft("all").search("@n:[1 1]").total == 2
+
+
+def test_expired_keys_are_counted(tmp_path):
+    dump = dump_of(tmp_path, ["SET", "old", 1, "EX", 100], ["SET", "new", 1, "EX", 1000])
+    servers = Server(load=dump)
+    servers.load_time_ms = round(1000 * (time.time() + 500))
+    with servers:
+        assert servers.load_summary == f"Loaded 1 key from {dump}; 1 had expired."
+
+
+@pytest.mark.parametrize("config", [{"save": "3600 1"}, {"appendonly": True}], ids=str)
+def test_a_reset_keeps_the_data_in_the_users_directory(tmp_path, config):
+    config = {"dir": str(tmp_path), **config}
+    with Server(config=config) as server:
+        server.run("SET", "mine", 1)
+        server.run("SAVE")
+    dump = (tmp_path / "dump.rdb").read_bytes()
+    for _ in range(2):
+        with Server(config=config) as server:
+            server.run("MSET", "mine", 2, "new", 2)
+            server.reset()
+            assert server.run("MGET", "mine", "new") == [b"1", None]
+    assert (tmp_path / "dump.rdb").read_bytes() == dump
+    with pytest.raises(ValueError, match="would overwrite"):
+        Server(config=config, load=tmp_path / "dump.rdb")

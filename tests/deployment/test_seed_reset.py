@@ -1,0 +1,216 @@
+"""Whatever a test does, the next one starts with the seed, at a cost that follows what it has written."""
+
+import asyncio
+import time
+from functools import partial
+
+import pytest
+
+from benchmarks.growth.cases import CASES, TAG, tagged
+from benchmarks.growth.population import data_lines, values_for
+from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
+from pyredis_cluster.deployment.data.undo_log import Copy
+from pyredis_cluster.deployment.seed.content import Seed
+from pyredis_cluster.deployment.seed.renewal import Renewal
+from tests.deployment.test_isolation import SIZE, play
+from tests.support.inloop import peer
+from tests.support.wire import encode
+
+pytest_plugins = "pytester"
+
+SHAPES = {
+    "server": Server,
+    "cluster": partial(Cluster, primaries=2, node_timeout_ms=1000),
+    "sentinels": partial(SentinelGroup, replicas=1, sentinels=1, quorum=1),
+}
+EACH_SHAPE = pytest.mark.parametrize("shape", SHAPES.values(), ids=SHAPES)
+CONFIG = {"enable-debug-command": True}
+
+
+@pytest.fixture
+def seed(tmp_path):
+    """In a cluster, the keys with `{b}` are on the first node."""
+    lines = ["RPUSH {b}jobs x y", "SET {b}session 1 EX 100", "SET b 1", 'SCRIPT LOAD "return 1"']
+    lines += [f"HSET user:{number} id {number}" for number in range(100)]
+    (tmp_path / "seed.redis").write_text("\n".join(lines))
+    return tmp_path / "seed.redis"
+
+
+def nodes_of(servers):
+    return [node for node in getattr(servers, "nodes", [servers]) if not node.server.config.is_sentinel]
+
+
+def data_of(servers):
+    """For each node, its keys with their values, and its definitions."""
+    seeds = [Seed.of(node.server) for node in nodes_of(servers)]
+    return [
+        (
+            {at: (copy.is_timed or copy.content) for at, copy in each.keys.items()},
+            each.functions,
+            each.of_modules,
+            each.scripts,
+        )
+        for each in seeds
+    ]
+
+
+async def write(servers):
+    for command in ("LPOP {b}jobs", "DEL {b}session", "INCR b", "SET {b}new 1", "SCRIPT FLUSH"):
+        nodes_of(servers)[0].run(*command.split())
+
+
+async def flush(servers):
+    nodes_of(servers)[0].run("FLUSHALL")
+
+
+async def reload(servers):
+    await write(servers)
+    nodes_of(servers)[0].run("DEBUG", "RELOAD")
+
+
+async def lose_the_primary(servers):
+    first, *others = nodes_of(servers)
+    await write(servers)
+    first.kill()
+    await asyncio.sleep(10)
+    for node in others:
+        async with peer(node.port) as client:
+            await client.call("MSET", "b", "later", "{b}later", 1)
+
+
+async def restart_the_last(servers):
+    await write(servers)
+    await nodes_of(servers)[-1].restart()
+    await asyncio.sleep(3)
+
+
+@pytest.mark.slow
+@EACH_SHAPE
+@pytest.mark.parametrize("has_aof", [False, True])
+@virtual_time(limit_s=600)
+async def test_a_reset_returns_to_the_seed(shape, has_aof, seed):
+    async with shape(load=seed, config={**CONFIG, "appendonly": has_aof}) as servers:
+        first = data_of(servers)
+        assert sum(len(keys) for keys, *_ in first) == 103 * min(len(first), 2)
+        for change in (write, flush, reload, lose_the_primary, restart_the_last, write):
+            await change(servers)
+            await servers.reset()
+            assert data_of(servers) == first, change.__name__
+            assert nodes_of(servers)[0].run("TTL", "{b}session") == 100
+
+
+@pytest.mark.slow
+@virtual_time(limit_s=600)
+async def test_a_replica_has_the_seed_after_a_reset_and_a_restart(seed):
+    async with SentinelGroup(replicas=1, sentinels=0, load=seed) as group:
+        first = data_of(group)
+        group.primary.kill()
+        await group.reset()
+        await group.nodes[1].restart()
+        await group.wait_ready()
+        assert data_of(group) == first
+
+
+@pytest.mark.slow
+@EACH_SHAPE
+@pytest.mark.parametrize("change", [write, lose_the_primary])
+@virtual_time(limit_s=600)
+async def test_a_reset_does_not_write_unchanged_keys(shape, change, seed, monkeypatch):
+    written, request = [], Copy.request
+    async with shape(load=seed) as servers:
+        await change(servers)
+        monkeypatch.setattr(
+            Copy, "request", lambda copy, key, ms: written.append(key) or request(copy, key, ms)
+        )
+        await servers.reset()
+    assert written == [b"b", b"{b}jobs", b"{b}session"]
+
+
+@pytest.mark.long
+@virtual_time(limit_s=3600)
+async def test_a_reset_undoes_every_command(tmp_path):
+    (tmp_path / "seed").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
+    async with Server(load=tmp_path / "seed", redis_version="8.8") as server:
+        values = values_for(SIZE) | {"dump": server.run("DUMP", f"{TAG}zset").decode("latin-1")}
+        first = data_of(server)
+        for case in CASES:
+            await play(server, [case], values)
+            await server.reset()
+            assert data_of(server) == first, case.line
+
+
+@virtual_time(limit_s=600)
+async def test_long_lived_clients(seed):
+    async with (
+        Server(load=seed, config={"notify-keyspace-events": "KEA"}) as server,
+        peer(server.port) as worker,
+        peer(server.port) as listener,
+    ):
+        server.run("DEL", "{b}jobs", "b")
+        worker.send(encode(["BLPOP", "{b}jobs", "0"]))
+        await listener.call("PSUBSCRIBE", "*")
+        await asyncio.sleep(0.1)
+        await server.reset()
+        assert (await worker.read()).endswith(b"x\r\n")
+        await server.reset()
+        assert server.run("LLEN", "{b}jobs") == 2
+        assert b"pong" in await listener.call("PING")
+
+
+@pytest.mark.parametrize("passed_s", [50, 5000, -5000])
+def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, passed_s):
+    (tmp_path / "seed").write_text("SET k 1 EX 100\nHSET h f 1\nHEXPIRE h 100 FIELDS 1 f")
+    with Server(load=tmp_path / "seed", redis_version="7.4") as server:
+        server.reset()
+        later_ns = time.time_ns() + passed_s * 10**9
+        monkeypatch.setattr(time, "time_ns", lambda: later_ns)
+        server.reset()
+        assert (server.run("TTL", "k"), server.run("HTTL", "h", "FIELDS", 1, "f")) == (100, [100])
+
+
+def test_many_ttls_are_renewed_less_often_than_a_short_one():
+    keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
+    renewal = Renewal(Seed({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0)
+    assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 2001, 2002)] == [0, 1, 10_001, 0]
+
+
+@pytest.mark.parametrize("command", [["SAVE"], ["BGSAVE"], ["CONFIG", "SET", "save", "1 1"]], ids=" ".join)
+@virtual_time
+async def test_saving_costs_no_connection(command):
+    async with Server() as server, peer(server.port) as client:
+        await client.call("SET", "k", 1)
+        await client.call(*command)
+        await server.reset()
+        await asyncio.sleep(3)
+        assert await client.call("PING") == b"+PONG\r\n"
+        await server.restart()
+        assert server.run("DBSIZE") == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options", [(), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
+)
+def test_the_ini_option_and_the_marker(pytester, seed, options):
+    pytester.makeini(f"[pytest]\nredis_load = {seed}\nasyncio_default_fixture_loop_scope = function")
+    pytester.makefile(".redis", other="SET b other")
+    pytester.makepyfile("""
+        import pytest
+
+        @pytest.mark.parametrize("_", range(2))
+        def test_seeded(redis_server, _):
+            assert redis_server.client().get("b") == b"1"
+            redis_server.client().delete("b")
+
+        @pytest.mark.redis_server(load="other.redis")
+        def test_other(redis_server):
+            assert redis_server.run("KEYS", "*") == [b"b"]
+
+        @pytest.mark.redis_server(load=None)
+        def test_empty(redis_server):
+            assert redis_server.run("DBSIZE") == 0
+    """)
+    result = pytester.runpytest_subprocess(*options)
+    result.assert_outcomes(passed=4)
+    result.stdout.fnmatch_lines(["Redis: Loaded 103 keys from *seed.redis; 0 had expired."])
+    result.stdout.no_fnmatch_line("*repeated*")
