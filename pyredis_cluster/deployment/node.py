@@ -98,6 +98,13 @@ class LocalNode(ABC):
     def _delete_files(self, *, only_snapshot: bool) -> None:
         """Delete the RDB file of the running server, or all files of the one that has ended."""
 
+    def _remember_snapshot(self) -> None:  # noqa: B027
+        """Note the RDB file that a new replica has from its first full sync."""
+
+    def _rewind_snapshot(self) -> None:
+        """Undo the saves of the running server."""
+        self._delete_files(only_snapshot=True)
+
     def _rewind_random(self) -> None:  # noqa: B027
         """If the node has a seed, let its random numbers begin again."""
 
@@ -358,9 +365,8 @@ class LocalNode(ABC):
         self.end_faults()
         clear(self.server, self._settings, reset_data)
         self._rewind_random()
-        # New nodes can have the file of their first full sync. It stays, unless it was overwritten.
         if self._lasting_state is None or self._lasting_state.has_saved(self.server):
-            self._delete_files(only_snapshot=True)
+            self._rewind_snapshot()
         self._cleared = self.server
 
 
@@ -377,6 +383,7 @@ def delete_snapshot(node: LocalNode) -> None:
 def mark_as_new(node: LocalNode) -> None:
     """Remember the state of a running node as the one to which a reset returns."""
     node._lasting_state = LastingState(node.server)
+    node._remember_snapshot()
     node._rewind_random()
 
 

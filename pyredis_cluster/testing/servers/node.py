@@ -164,6 +164,7 @@ class Node(LocalNode):
             self._disk = SimulatedDisk(surroundings.loop, sync_s=0)
         self._directory = directory or os.getcwd()
         self._log_file: FileWriter | None = None
+        self._first_snapshot: bytes | None = None
         self._first_random: tuple[Any, ...] = ()
 
     @property
@@ -262,6 +263,18 @@ class Node(LocalNode):
                 self._disk.remove(path)
         else:
             self._disk = SimulatedDisk(self.surroundings.loop, sync_s=0)
+
+    def _remember_snapshot(self) -> None:
+        path = self.server.config.path("dbfilename")
+        self._first_snapshot = None
+        if isinstance(self._disk, SimulatedDisk) and self._disk.exists(path):
+            self._first_snapshot = self._disk.read(path)
+
+    def _rewind_snapshot(self) -> None:
+        if self._disk is None or self._first_snapshot is None:
+            super()._rewind_snapshot()
+        else:
+            self._disk.replace_content(self.server.config.path("dbfilename"), self._first_snapshot)
 
     def _rewind_random(self) -> None:
         source = self.server.state.random
