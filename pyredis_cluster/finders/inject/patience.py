@@ -9,7 +9,7 @@ from typing import Final
 from pyredis_cluster.server.real_time import monotonic
 
 _PROBE_S: Final = 0.05
-_MOST_SLOWDOWN: Final = 3.0
+_MOST_SLOWDOWN: Final = 10.0
 
 
 class Patience:

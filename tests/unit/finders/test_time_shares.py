@@ -87,7 +87,7 @@ def test_a_loop_of_blocking_pops_is_no_progress():
             try_interleavings(enter, enter, check=lambda results: None, interruptions=0, timeout_s=0.3)
 
 
-@pytest.mark.parametrize(("used_s", "limit_s"), [(2, 1), (1, 1), (0.5, 2), (0, 3)])
+@pytest.mark.parametrize(("used_s", "limit_s"), [(2, 1), (1, 1), (0.5, 2), (0, 10)])
 def test_limits_grow_with_the_load(monkeypatch, used_s, limit_s):
     monkeypatch.setattr(patience, "monotonic", itertools.count().__next__)
     monkeypatch.setattr(patience, "process_time", itertools.count(step=used_s).__next__)
