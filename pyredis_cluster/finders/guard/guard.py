@@ -31,6 +31,8 @@ from pyredis_cluster.finders.inject.stage import Actor
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE
 
+_WATCHED_NAMES: Final = WRITING_METHODS | DRIVER_METHODS | {name.rpartition(".")[2] for name in HANDOVERS}
+"""The profile function sees every call, and so must dismiss all others quickly."""
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
 
@@ -116,8 +118,9 @@ class Guard:
         if not self._is_on:
             _stop_if_abandoned(frame)
         elif event == "c_call":
-            self._calls_compiled(argument, frame)
-        elif event == "call":
+            if argument.__name__ in _WATCHED_NAMES:
+                self._calls_compiled(argument, frame)
+        elif event == "call" and frame.f_code.co_name in _WATCHED_NAMES:
             self._enters(frame)
 
     def _calls_compiled(self, function: Any, caller: FrameType) -> None:
