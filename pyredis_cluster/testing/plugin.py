@@ -34,6 +34,7 @@ from pyredis_cluster.testing.fixtures.ini import (
     options_of,
     port_of,
 )
+from pyredis_cluster.testing.fixtures.seed_report import summaries_of
 
 if TYPE_CHECKING:
     # At run time, the server modules are imported only when a test uses one of the fixtures, because most
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
 pytest_plugins = [
     "pyredis_cluster.testing.finding.options",
     "pyredis_cluster.testing.fakeredis_adapter.option",
+    "pyredis_cluster.testing.fixtures.seed_report",
 ]
 
 _MARKERS = {
@@ -62,8 +64,6 @@ _MARKERS = {
 }
 _LENT = "_pyredis_cluster_lent"
 """The attribute of a test that lists its servers. pytest 6 has no `stash`."""
-_LOADED = "_pyredis_cluster_loaded"
-"""The attribute of the configuration that has the pool's `load_summaries`."""
 _APPLICATION = "pyredis_cluster_application"
 """The name under which `ApplicationServers` is registered as a plugin, if an ini option asks for it."""
 
@@ -114,17 +114,9 @@ def _new_pool(config: pytest.Config) -> Pool:
     from pyredis_cluster.testing.fixtures.pool import Pool
 
     try:
-        pool = Pool(keeps_data=keeps_data(config))
+        return Pool(keeps_data=keeps_data(config), on_load=summaries_of(config).append)
     except ValueError as error:
         raise pytest.UsageError(str(error)) from None
-    vars(config)[_LOADED] = pool.load_summaries
-    return pool
-
-
-def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """Say how many keys the seed files had."""
-    for summary in dict.fromkeys(vars(config).get(_LOADED, ())):
-        terminalreporter.write_line(f"Redis: {summary}")
 
 
 def pytest_configure(config: pytest.Config) -> None:

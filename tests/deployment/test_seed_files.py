@@ -69,6 +69,7 @@ def test_a_long_script(tmp_path):
         (RESP[:-4], "line 8: an argument does not have the 3 bytes"),
         (b"*2\r\n$3\r\nGET\r\n", "line 1: the RESP command has fewer arguments"),
         (gzip.compress(RESP, mtime=0), "Is the file compressed?"),
+        (b"", "the file is empty"),
         (b"REDIS0014\xff", "--redis-version 8.8"),
         (b"REDIS0011\x00\x01k\x05ab", "byte 15, key 'k': the file ends too early"),
         (b"REDIS0011\xff12345678", "Wrong RDB checksum"),

@@ -139,6 +139,16 @@ async def test_a_reset_undoes_every_command(tmp_path):
             assert data_of(server) == first, case.line
 
 
+@pytest.mark.slow
+def test_modules_find_the_keys_after_a_restart(tmp_path):
+    (tmp_path / "seed").write_text("TS.CREATE series LABELS a b\nFT.CREATE all SCHEMA a TEXT\nHSET doc a b")
+    with Server(load=tmp_path / "seed", modules="all") as server:
+        server.kill()
+        server.reset()
+        assert server.run("TS.QUERYINDEX", "a=b") == [b"series"]
+        assert server.run("FT.SEARCH", "all", "*", "NOCONTENT") == [1, b"doc"]
+
+
 @virtual_time(limit_s=600)
 async def test_long_lived_clients(seed):
     async with (
@@ -189,7 +199,7 @@ async def test_saving_costs_no_connection(command):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "options", [(), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
+    "options", [("-n1",), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
 )
 def test_the_ini_option_and_the_marker(pytester, seed, options):
     pytester.makeini(f"[pytest]\nredis_load = {seed}\nasyncio_default_fixture_loop_scope = function")

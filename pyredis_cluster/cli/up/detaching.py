@@ -57,6 +57,8 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
         else:
             cluster = found
             complain(f"{_sentence(cluster)} is already running.")
+            if "load" in cluster.told:
+                complain("Its data was not loaded again.")
     print(cluster.json_line if as_json else cluster.table, flush=True)
     return 0 if cluster.told.get("ready", True) else NOT_READY
 

@@ -94,8 +94,8 @@ def _undo(root: Path) -> None:
 
 
 def unused_dump_notes(options: UpOptions) -> list[str]:
-    """A note for each dump that lies in the directory itself, where a single Redis server would find it."""
-    if options.directory is None:
+    """At the first start, a note for each dump that lies where a single Redis server would find it."""
+    if options.directory is None or remembered(options.directory) is not None:
         return []
     root = Path(options.directory)
     return [

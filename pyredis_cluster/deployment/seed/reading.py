@@ -140,10 +140,17 @@ class SeedReader:
 
 
 def _content_of(path: str) -> bytes:
+    if Path(path).is_dir() or path.endswith(".aof.manifest"):
+        raise _failure(
+            path, "name the files with the data. For an AOF, name its base file, then its incr files."
+        )
     try:
-        return Path(path).read_bytes()
+        content = Path(path).read_bytes()
     except OSError as error:
         raise _failure(path, error.strerror or str(error)) from None
+    if not content:  # A failed export leaves such a file.
+        raise _failure(path, "the file is empty")
+    return content
 
 
 def _standalone(config: Config) -> Config:

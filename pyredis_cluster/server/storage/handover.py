@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.modules import Modules
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.persistence.rdb.form import rdb_at_once
 
@@ -36,6 +37,10 @@ class Handover:
 def move_contents(old: Keyspace, server: Server) -> None:
     """Give an empty server the keys and the undo log of one that has ended."""
     keyspace, log = server.state.keyspace, old.undo_log
+    if isinstance(old.listener, Modules):  # No value is loaded, which would make its module listen.
+        for name, module in old.listener.loaded.items():
+            if module.listens:
+                server.state.modules.loaded[name].listen(on=True)
     if log is not None:
         log.detach()
     for db, old_db in zip(keyspace.databases, old.databases, strict=True):
