@@ -331,6 +331,10 @@ class Injector:
         if self._active is not None and self.loop is not None and not self.loop.is_closed():
             self.loop.call_soon_threadsafe(self._active.hurry if only_passing else self._active.end)
 
+    def own_time_s(self) -> float:
+        """For how long the test had to wait while the fault was brought about. Any thread may call this."""
+        return self._traffic.stopped_s()
+
     def time_out(self, text: str) -> None:
         """Fail the run because it takes too long, and end its fault. Any thread may call this."""
         self.timeout = Failure(Verdict.NO_END, text)

@@ -28,12 +28,23 @@ class Traffic:
         self._stopped = stopped
         self._resumed: asyncio.Event | None = None
         self._held: list[Session] = []
+        self._stopped_at_s: float | None = None
+        self._earlier_stops_s = 0.0
         self.suspended: Session | None = None
         """A client whose requests are held even after `resume`."""
 
+    def stopped_s(self) -> float:
+        """For how long traffic has been stopped in all. Any thread may call this."""
+        stopped_at_s = self._stopped_at_s
+        if stopped_at_s is None:
+            return self._earlier_stops_s
+        return self._earlier_stops_s + real_time.monotonic() - stopped_at_s
+
     def stop(self) -> None:
         """Hold all further requests until `resume`."""
-        self._resumed = self._resumed or asyncio.Event()
+        if self._resumed is None:
+            self._resumed = asyncio.Event()
+            self._stopped_at_s = real_time.monotonic()
         self._stopped(self._resumed)
 
     @contextlib.contextmanager
@@ -82,6 +93,8 @@ class Traffic:
         """Stop holding requests, and dispatch the held ones, except those of `suspended`."""
         resumed, self._resumed = self._resumed, None
         if resumed is not None:
+            self._earlier_stops_s = self.stopped_s()
+            self._stopped_at_s = None
             resumed.set()
         for session in self._held.copy():
             if session is not self.suspended:

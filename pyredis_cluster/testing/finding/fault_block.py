@@ -78,7 +78,7 @@ def _hold_calls(resumed: asyncio.Event) -> None:
 
 def ended_in_time(injector: Injector, limit_s: float | None) -> contextlib.AbstractContextManager[None]:
     """A context that ends the test and its fault after `limit_s`, as a failure of the injector's run."""
-    return ended_after(limit_s, injector.time_out)
+    return ended_after(limit_s, injector.time_out, excused_s=injector.own_time_s)
 
 
 def try_faults(

@@ -29,13 +29,26 @@ class FixtureTookTooLongError(TookTooLong, Exception):
     """After any other BaseException, pytest would not tear down the remaining fixtures."""
 
 
+def _wait_for_limit(is_over: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
+    granted_s = 0.0
+    wait_s = max(limit_s, _LEAST_S)
+    while wait_s >= _LEAST_S and not is_over.wait(wait_s):
+        wait_s = min(excused_s(), 2 * limit_s) - granted_s
+        granted_s += wait_s
+
+
 @contextlib.contextmanager
 def ended_after(
-    limit_s: float | None, late: Callable[[str], object], error: type[TookTooLong] = TookTooLong
+    limit_s: float | None,
+    late: Callable[[str], object],
+    error: type[TookTooLong] = TookTooLong,
+    *,
+    excused_s: Callable[[], float] = lambda: 0,
 ) -> Iterator[None]:
     """A context in which the main thread gets `error` after `limit_s`, and then again until it has left.
 
     `late` is called once, in another thread, with the text of the error. There is no limit in other threads.
+    The time that `excused_s` returns does not count, up to twice the limit.
     """
     main = threading.main_thread()
     if limit_s is None or threading.current_thread() is not main or signal.getsignal(_SIGNAL) is None:
@@ -46,7 +59,8 @@ def ended_after(
 
     def watch() -> None:
         nonlocal count
-        while not is_over.wait(_AGAIN_S if count else max(limit_s, _LEAST_S)):
+        _wait_for_limit(is_over, limit_s, excused_s)
+        while not is_over.is_set():
             count += 1
             if hasattr(signal, "pthread_kill") and main.ident is not None:
                 signal.pthread_kill(main.ident, _SIGNAL)
@@ -54,6 +68,7 @@ def ended_after(
                 signal.raise_signal(_SIGNAL)
             if count == 1:
                 late(text)
+            is_over.wait(_AGAIN_S)
 
     def raise_when_caught(frame: FrameType, event: str, argument: object) -> Any:
         nonlocal last_event

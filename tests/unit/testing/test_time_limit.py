@@ -7,6 +7,7 @@ import contextlib
 import signal
 import sys
 import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -62,3 +63,12 @@ def test_a_run_is_ended(run, monkeypatch):
         run()
     assert sys.exception() is None
     assert (texts, sys.gettrace()) == (["the run has not ended within 0.05 s"], tracer)
+
+
+@pytest.mark.parametrize(
+    ("excused_s", "waits_s"), [([0], [10]), ([4, 6, 6], [10, 4, 2]), ([99, 99], [10, 20])]
+)
+def test_excused_time_does_not_count(excused_s, waits_s):
+    waited = []
+    time_limit._wait_for_limit(SimpleNamespace(wait=waited.append), 10, iter(excused_s).__next__)
+    assert waited == waits_s
