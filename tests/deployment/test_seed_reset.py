@@ -181,7 +181,7 @@ def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, pa
 def test_many_ttls_are_renewed_less_often_than_a_short_one():
     keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
     renewal = Renewal(Seed({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0)
-    assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 2001, 2002)] == [0, 1, 10_001, 0]
+    assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 
 
 @pytest.mark.parametrize("command", [["SAVE"], ["BGSAVE"], ["CONFIG", "SET", "save", "1 1"]], ids=" ".join)

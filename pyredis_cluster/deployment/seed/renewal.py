@@ -12,8 +12,8 @@ from typing import Final
 from pyredis_cluster.deployment.data.undo_log import Copy, Location
 from pyredis_cluster.deployment.seed.content import Seed
 
-_DRIFT_MS_PER_KEY: Final = 0.2
-"""About twenty times what the renewal of a key takes."""
+_DRIFT_MS_PER_KEY: Final = 1.0
+"""Renewing a key takes about a hundredth of this on each node."""
 _MOST_DRIFT: Final = 0.1
 
 
