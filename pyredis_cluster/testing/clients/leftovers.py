@@ -8,20 +8,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import threading
 import weakref
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.server.clients.clients import format_address
-from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Session
     from pyredis_cluster.server.server import Server
 
-_LOCKED_OUT = "_pyredis_cluster_locked_out"
 _ENTRY_POINTS = (
+    "initialize",
     "_execute_command",
     "get_redis_connection",
     "get_connection",
@@ -49,13 +47,13 @@ def busy_connections(client: Any) -> list[Any]:
     return busy
 
 
-def tasks_beside(client: Any) -> set[asyncio.Task[Any]]:
-    """The unfinished tasks of the event loops in which an asynchronous client has connections."""
+def loops_of(client: Any) -> set[asyncio.AbstractEventLoop]:
+    """The open event loops in which an asynchronous client has connections."""
     connections = busy_connections(client)
     for pool in pools_of(client):
         connections += [*getattr(pool, "_available_connections", ()), *getattr(pool, "_free", ())]
     loops = {writer._loop for each in connections if (writer := getattr(each, "_writer", None))}
-    return {task for loop in loops for task in asyncio.all_tasks(loop)}
+    return {loop for loop in loops if not loop.is_closed()}
 
 
 def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
@@ -68,35 +66,36 @@ def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
                 yield format_address(own), format_address(sock.getpeername())
 
 
-def lock_out(client: Any, workers: Iterable[object], test: str) -> None:
-    """From now on, let `client` raise RuntimeError in these threads and tasks, which `test` has left."""
-    is_guarded = _LOCKED_OUT in vars(client)
-    locked_out = vars(client).setdefault(_LOCKED_OUT, weakref.WeakKeyDictionary())
-    for worker in workers:
-        locked_out.setdefault(worker, test)
-    if is_guarded:
-        return
-
-    def guarded(method: Callable[..., Any]) -> Callable[..., Any]:
-        def call(*arguments: Any, **options: Any) -> Any:
-            for worker in (threading.current_thread(), _current_task()):
-                if worker in locked_out:
-                    raise StateError(f"{locked_out[worker]} has ended without stopping this worker")
-            return method(*arguments, **options)
-
-        return call
-
-    for owner in (client, *busy_connections(client)):
+def guard(client: Any, check: Callable[[], None]) -> None:
+    """From now on, call `check` before each request of `client`. A method gets only one check."""
+    for owner in (client, *pools_of(client), *busy_connections(client)):
         for name in _ENTRY_POINTS:
-            if hasattr(owner, name):
-                setattr(owner, name, guarded(getattr(owner, name)))
+            method = getattr(owner, name, None)
+            if method is not None and not isinstance(method, _GuardedMethod):
+                setattr(owner, name, _GuardedMethod(owner, name, check))
 
 
-def _current_task() -> object:
-    try:
-        return asyncio.current_task()
-    except RuntimeError:
-        return None
+class _GuardedMethod:
+    """Replaces a method of one object. It makes no reference cycle, and follows patches of the class."""
+
+    def __init__(self, owner: object, name: str, check: Callable[[], None]) -> None:
+        self._owner = weakref.ref(owner)
+        self._name = name
+        self._check = check
+        self._own_method = vars(owner).get(name)
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        self._check()
+        return self._method()(*arguments, **options)
+
+    def _method(self) -> Any:
+        if self._own_method is not None:
+            return self._own_method
+        owner = self._owner()
+        method = getattr(type(owner), self._name)
+        if hasattr(method, "__get__"):  # A mock is not bound.
+            return method.__get__(owner)
+        return method
 
 
 def detach(servers: Iterable[Server], addresses: Collection[tuple[str, str]]) -> None:

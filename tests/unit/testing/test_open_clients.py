@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 import gc
+import queue
+import threading
 import weakref
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
+from unittest import mock
 
 import pytest
+import redis
 
 from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server
+from pyredis_cluster.testing.clients.open_clients import OpenClients
 
 pytest_plugins = "pytester"
 pytestmark = pytest.mark.slow
@@ -138,3 +146,90 @@ def test_second({fixture}):
 """
     pytester.makepyfile(WORKERS + tests)
     pytester.runpytest_subprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
+
+
+class Suite:
+    """Tests that share a client, as an application keeps it."""
+
+    def __init__(self, port: int) -> None:
+        self._clients = OpenClients()
+        self._threads = threading.enumerate()
+        self.client = self._clients.add(redis.Redis("127.0.0.1", port))
+        self.go_on = threading.Event()
+        self.is_waiting = threading.Event()
+
+    def end_test(self, name: str = "test_first") -> None:
+        self._clients.end_test(name, self._threads)
+        self._threads = threading.enumerate()
+
+    def ping_later(self) -> None:
+        self.is_waiting.set()
+        self.go_on.wait(30)
+        self.client.ping()
+
+
+@pytest.fixture
+def suite(redis_server) -> Iterator[Suite]:
+    made = Suite(redis_server.port)
+    yield made
+    made.client.close()
+
+
+def test_a_client_is_visited_only_after_tests_that_use_it(suite: Suite) -> None:
+    suite.end_test()
+    with mock.patch.object(suite.client.connection_pool, "disconnect") as disconnect:
+        suite.end_test()
+    disconnect.assert_not_called()
+    suite.client.ping()
+    suite.end_test()
+    assert not sockets(suite.client)
+
+
+def test_a_kept_client_follows_patches_of_its_class(suite: Suite) -> None:
+    suite.end_test()
+    with mock.patch("redis.ConnectionPool.get_connection", side_effect=KeyError), pytest.raises(KeyError):
+        suite.client.ping()
+
+
+def test_idle_thread_pools_keep_their_client(suite: Suite) -> None:
+    with ThreadPoolExecutor(1) as executor, ThreadPool(1) as pool:
+        for _ in range(3):
+            assert executor.submit(suite.client.ping).result()
+            assert pool.apply(suite.client.ping)
+            suite.end_test()
+
+
+@pytest.mark.parametrize(("timeout", "is_refused"), [(None, False), (30, True)])
+def test_a_thread_that_waits_on_a_queue(suite: Suite, timeout: int | None, is_refused: bool) -> None:
+    class Jobs(queue.Queue):
+        def _qsize(self) -> int:
+            suite.is_waiting.set()
+            return super()._qsize()
+
+    jobs = Jobs()
+    with ThreadPoolExecutor(1) as executor:
+        worker = executor.submit(lambda: jobs.get(timeout=timeout)())
+        suite.is_waiting.wait(30)
+        suite.end_test()
+        jobs.put(suite.client.ping)
+    assert isinstance(worker.exception(), RuntimeError) == is_refused
+
+
+def test_a_running_job_is_locked_out_but_not_its_thread(suite: Suite) -> None:
+    suite.end_test("test_that_created_the_client")
+    with ThreadPoolExecutor(1) as executor:
+        running = executor.submit(suite.ping_later)
+        suite.is_waiting.wait(30)
+        suite.end_test()
+        suite.go_on.set()
+        assert str(running.exception()) == LOCKED_OUT
+        assert executor.submit(suite.client.ping).result()
+
+
+def test_a_queued_job_is_locked_out(suite: Suite) -> None:
+    with ThreadPoolExecutor(1) as executor:
+        executor.submit(suite.ping_later)
+        queued = executor.submit(suite.client.ping)
+        suite.end_test()
+        suite.go_on.set()
+    assert str(queued.exception()) == LOCKED_OUT
