@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -70,6 +71,35 @@ def test_keys_expire_by_a_patched_time(start):
         now.return_value += 41
         assert client.get("k") is None
     assert 1e9 < client.time()[0] < 4e9
+
+
+def test_the_end_of_a_patch_expires_no_key():
+    server = FakeServer()
+    for patched_s, latest_s in ((4e9, time.time() + 600), (1000, 1000)):
+        with mock.patch("time.time", return_value=patched_s):
+            FakeRedis(server=server).ping()
+        assert server._time.data_unix_ns() <= latest_s * 10**9  # which the periodic expiry reads
+
+
+def test_a_client_without_a_version_upgrades_its_server():
+    old = FakeRedis("upgraded", version=7)
+    old.execute_command("FT.CREATE", "index", "SCHEMA", "f", "TAG")
+    old.hset("h", "f", "v")
+    old.json().set("j", ".", [1])
+    old.expire("j", 100)
+    assert old.info()["redis_version"].startswith("7.4")
+    new = FakeRedis("upgraded")
+    assert new.execute_command("FT.TAGVALS", "index", "f")
+    assert new.execute_command("HGETDEL", "h", "FIELDS", 1, "f") == [b"v"]
+    assert old.keys() == [b"j"]
+    assert old.json().get("j") == [1]
+    assert old.ttl("j") > 0
+
+
+@pytest.mark.parametrize("code", ["import fakeredis.asyncio", "from fakeredis import FakeRedisCluster"])
+def test_names_that_fakeredis_lacks_are_missing(code):
+    with pytest.raises(ImportError):
+        exec(code)
 
 
 def test_subscribers_need_not_wait():

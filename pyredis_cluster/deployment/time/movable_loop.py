@@ -100,6 +100,8 @@ class MovableLoop:
         """While a running clock is moved, how far `data_unix_ns` may be from the real time: 0 or less."""
         self.patched_ns: int | None = None
         """If set, `data_unix_ns` follows this Unix time instead of `time.time_ns`."""
+        self.patch: object = None
+        """The replacement of `time.time` that has returned `patched_ns`."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._loop, name)
@@ -120,13 +122,22 @@ class MovableLoop:
     def data_unix_ns(self) -> int:
         """The time for expiry and TIME. Unlike `unix_ns`, it follows freezegun and time-machine."""
         try:
-            real_ns = self.patched_ns or time.time_ns()
+            real_ns = self._test_unix_ns()
         except IndexError:  # The test's thread is just ending a freeze of freezegun.
             real_ns = real_time.unix_ns()
         if self._standing_s is None:
             return real_ns + self._offset_ns
         moved_ns = self._data_begin_ns + int(self._standing_s * 1e9)
         return moved_ns if self._least_offset_ns is None else max(moved_ns, real_ns + self._least_offset_ns)
+
+    def _test_unix_ns(self) -> int:
+        patched_ns = self.patched_ns
+        if patched_ns is None:
+            return time.time_ns()
+        if time.time is self.patch:
+            return patched_ns
+        # The patch has ended, but a similar one may follow. Keep the keys that are alive at either time.
+        return min(patched_ns, time.time_ns())
 
     def call_later(
         self,
@@ -226,7 +237,7 @@ class MovableLoop:
         """Restart the clock after `stand_still`. Raises RuntimeError while the clock is being advanced."""
         self._check_unmoved()
         if self._standing_s is not None:
-            self._offset_ns = self.data_unix_ns() - (self.patched_ns or time.time_ns())
+            self._offset_ns = self.data_unix_ns() - self._test_unix_ns()
             if self._least_offset_ns is not None:
                 self._offset_ns, self._least_offset_ns = max(self._offset_ns, self._least_offset_ns), None
             self._offset_s = self._standing_s - real_time.monotonic()

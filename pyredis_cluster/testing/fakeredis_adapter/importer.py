@@ -16,13 +16,26 @@ from pyredis_cluster.testing.fakeredis_adapter.tcp_server import TcpFakeServer
 
 _VERSION: Final = "2.42.0"
 """The release of fakeredis whose API the adapter has."""
+_INTERNAL_MODULES: Final = (
+    "fakeredis._",
+    "fakeredis.commands_mixins",
+    "fakeredis.geo",
+    "fakeredis.model",
+    "fakeredis.stack",
+)
+"""The prefixes of the modules of fakeredis that the adapter lacks."""
+_INTERNAL_CLASSES: Final = frozenset(
+    f"fakeredis.aioredis.{name}"
+    for name in ("AsyncFakeSocket", "FakeBaseAsyncConnection", "FakeReader", "FakeWriter")
+)
 
 
 class Importer(Loader):
     """An entry of `sys.meta_path`.
 
     Other modules and classes of fakeredis raise NotImplementedError, because a suite may take an ImportError
-    as a reason to skip its tests, or to use a real server.
+    as a reason to skip its tests, or to use a real server. Names that fakeredis lacks, too, are simply
+    missing.
     """
 
     def __init__(self) -> None:
@@ -38,7 +51,7 @@ class Importer(Loader):
         """The specification of a module of fakeredis; None for other packages."""
         if name in self._modules:
             return ModuleSpec(name, self, is_package=name == "fakeredis")
-        if name.startswith("fakeredis.") and not name.endswith("Valkey"):
+        if name.startswith(_INTERNAL_MODULES) and not name.endswith("__"):
             raise NotImplementedError(unsupported(name))
         return None
 
@@ -59,5 +72,6 @@ class Importer(Loader):
 def _refuse(module: str, name: str) -> NoReturn:
     if name.endswith("Valkey"):
         raise AttributeError(f"{module}.{name} needs the package valkey")
-    # Tools probe all modules for attributes, and expect AttributeError.
-    raise (NotImplementedError if "Fake" in name else AttributeError)(unsupported(f"{module}.{name}"))
+    if f"{module}.{name}" in _INTERNAL_CLASSES:
+        raise NotImplementedError(unsupported(f"{module}.{name}"))
+    raise AttributeError(f"module {module!r} has no attribute {name!r}")

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
 
+from pyredis_cluster.deployment.node import kill_keeping_data
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.server import Server
 from pyredis_cluster.version import NAMES, VALKEY_NAMES
@@ -82,7 +83,7 @@ class FakeServer:
     ) -> None:
         name = _emulated(version, server_type)
         self.connected = True
-        self.version = tuple(map(int, name.split(".")))
+        self.version = _numbers(name)
         self.server_type = server_type
         options: dict[str, Any] = {f"{server_type}_version": name}
         if server_type == "redis":
@@ -117,9 +118,27 @@ class FakeServer:
 
         If the server read it, its periodic work would use up the values of a mock.
         """
-        if self._time is not None:
-            is_real = isinstance(time.time, BuiltinFunctionType)
-            self._time.patched_ns = None if is_real else max(round(float(time.time()) * 1e6) * 1000, 1)
+        if self._time is None:
+            return
+        function = time.time
+        if isinstance(function, BuiltinFunctionType):
+            self._time.patched_ns = None
+            return
+        self._time.patched_ns = max(round(float(function()) * 1e6) * 1000, 1)
+        self._time.patch = function
+
+    def _upgrade(self, name: str) -> None:
+        """Restart the server with its data as this version, if it is older. Raises StartError."""
+        with self._map_lock:
+            if self.version < _numbers(name):
+                SHARED.run(self._restart_as(name))
+                self.version = _numbers(name)
+
+    async def _restart_as(self, name: str) -> None:
+        node = self._server.nodes[0]
+        kill_keeping_data(node)
+        node.directives[f"{self.server_type}-version"] = name
+        await node.start()
 
     def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
         """A TCP connection to the server, without `getaddrinfo`, which tests patch. Raises OSError."""
@@ -145,7 +164,14 @@ def server_at(address: Mapping[str, Any] | None, version: Version, server_type: 
     place = address.get("path") or f"{address.get('host', 'localhost')}:{address.get('port', 6379)}"
     # In fakeredis, a client without a version shares its server with those that ask for version 7.
     major = _emulated(version, server_type, default=7 if server_type == "redis" else 8).partition(".")[0]
-    return FakeServer.get_server(f"{place}:{server_type}:v{major}", name, server_type)
+    server = FakeServer.get_server(f"{place}:{server_type}:v{major}", name, server_type)
+    if version is None:
+        server._upgrade(name)
+    return server
+
+
+def _numbers(name: str) -> tuple[int, ...]:
+    return tuple(map(int, name.split(".")))
 
 
 def _emulated(version: Version, server_type: str, default: Version = None) -> str:
