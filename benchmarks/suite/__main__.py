@@ -40,12 +40,15 @@ _ALTERNATIVES = (
     "redis_server.url",
     "real cluster",
     "redis_cluster",
+    "redis_sentinel",
+    "redis_replace_fakeredis",
     *_WITH_ONE_CLIENT,
 )
 _SUITES = {
     "one test": ("test_blocking", {"SUITE_TESTS": "1"}),
     "300 blocking tests": ("test_blocking", {}),
     "300 tests with asyncio": ("test_asyncio", {}),
+    "3000 tests in a large process": ("test_blocking", {"SUITE_FACTOR": "10", "SUITE_OBJECTS": "2000000"}),
     "3000 tests without Redis": ("test_unrelated", {"SUITE_FACTOR": "10"}),
 }
 _TURNS = ("first run", "later run")
@@ -62,6 +65,14 @@ def _real_ports(baseline: str) -> Iterator[dict[str, int]]:
         nodes = [stack.enter_context(start_server(program, *options, cluster=True)) for _ in range(6)]
         form(nodes[:3], nodes[3:])
         yield {"real server": server.port, "real cluster": nodes[0].port}
+
+
+def _pytest_options(alternative: str) -> str:
+    if alternative.endswith("_env"):
+        return f"-o {alternative}=REDIS_URL"
+    if alternative == "redis_replace_fakeredis":
+        return "--redis-replace-fakeredis"
+    return ""
 
 
 @click.command()
@@ -113,7 +124,7 @@ def main(
                 "SUITE_ON": name,
                 "SUITE_PORT": str(ports.get(name.partition(",")[0], 0)),
             }
-            variables["PYTEST_ADDOPTS"] = f"-o {name}=REDIS_URL" * name.endswith("_env")
+            variables["PYTEST_ADDOPTS"] = _pytest_options(name)
             under = name.split() if name.startswith("run") else []
             environment.forget_runs()
             for turn in _TURNS:

@@ -19,6 +19,9 @@ ON = os.environ["SUITE_ON"]
 IS_UNDER_RUN = ON.startswith("run")
 PORT = int(os.environ.get("SUITE_PORT", 0))
 TESTS = range(int(os.environ.get("SUITE_TESTS", 300)) * int(os.environ.get("SUITE_FACTOR", 1)))
+APPLICATION: list[list[object]] = [[] for _ in range(int(os.environ.get("SUITE_OBJECTS", 0)))]
+"""The more objects a process has, the longer the garbage of earlier tests waits for a full collection."""
+USES_FAKEREDIS = ON in ("fakeredis", "redis_replace_fakeredis")
 
 
 def steps(client: Any, number: int) -> Iterator[tuple[Any, object]]:
@@ -72,7 +75,7 @@ def client(request: pytest.FixtureRequest) -> Iterator[Any]:
             _shared(redis).flushall()
         yield _shared(redis)
         return
-    if ON == "fakeredis":
+    if USES_FAKEREDIS:
         import fakeredis
 
         made = fakeredis.FakeRedis(server=fakeredis.FakeServer())
@@ -94,7 +97,7 @@ def client(request: pytest.FixtureRequest) -> Iterator[Any]:
 @pytest.fixture
 async def async_client(request: pytest.FixtureRequest) -> AsyncIterator[Any]:
     made: Any
-    if ON == "fakeredis":
+    if USES_FAKEREDIS:
         import fakeredis
 
         made = fakeredis.FakeAsyncRedis(server=fakeredis.FakeServer())
