@@ -74,3 +74,23 @@ def test_nothing_is_imported_without_the_option(pytester: pytest.Pytester) -> No
             assert [name.split(".")[-1] for name in sys.modules if "fakeredis_adapter." in name] == ["option"]
     """)
     run(pytester).assert_outcomes(passed=1)
+
+
+def test_a_server_is_stopped_without_a_full_collection(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        import gc, fakeredis
+
+        gc.disable()
+        nodes = []
+
+        def test_first():
+            server = fakeredis.FakeServer()
+            cycle = [fakeredis.FakeRedis(server=server)]
+            cycle.append(cycle)
+            assert cycle[0].ping()
+            nodes.extend(server._server.nodes)
+
+        def test_second():
+            assert not nodes[0].is_up
+    """)
+    run(pytester, OPTION).assert_outcomes(passed=2)

@@ -32,4 +32,4 @@ class AdapterHooks:
     @pytest.fixture(autouse=True)
     def _fakeredis_servers(self) -> None:
         """Stop unused servers. Nothing is reset, because fakeredis keeps data from one test to the next."""
-        self._servers.stop_unused()
+        self._servers.begin_test()

@@ -41,6 +41,7 @@ class Servers:
         self.options = options
         self._running: dict[Server, weakref.ref[FakeServer]] = {}
         self._collect_at = _STARTS_PER_COLLECTION
+        self._has_new_servers = False
         self._process_id = os.getpid()
 
     def start(self, fake: FakeServer) -> None:
@@ -53,6 +54,14 @@ class Servers:
             self._collect_at = len(self._running) + _STARTS_PER_COLLECTION
         SHARED.start(fake._server)
         self._running[fake._server] = weakref.ref(fake)
+        self._has_new_servers = True
+
+    def begin_test(self) -> None:
+        """Stop unused servers early, so that `start` seldom needs a collection of the whole process."""
+        if self._has_new_servers:
+            self._has_new_servers = False
+            gc.collect(1)
+        self.stop_unused()
 
     def stop_unused(self) -> None:
         """Stop the servers that no client can reach any more."""
