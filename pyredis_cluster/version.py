@@ -3,7 +3,7 @@
 A server is Redis `REDIS_VERSION` unless the directive `redis-version` or `valkey-version` says otherwise.
 Valkey was forked from Redis 7.2, so the versions form a tree:
 
-    6.2 - 7.0 - 7.2 - 7.4 - 8.0 - 8.2 - 8.4 - 8.6 - 8.8
+    6.2 - 7.0 - 7.2 - 7.4 - 8.0 - 8.2 - 8.4 - 8.6 - 8.8 - 8.10
                  |
                  valkey-8.0 - valkey-8.1 - valkey-9.0 - valkey-9.1
 
@@ -93,7 +93,8 @@ RELEASES: Mapping[Version, str] = MappingProxyType(
     {
         version(release): release.removeprefix(_VALKEY)
         for release in (
-            *("6.2.14", "7.0.15", REDIS_VERSION, "7.4.7", "8.0.2", "8.2.3", "8.4.0", "8.6.2", "8.8.0"),
+            *("6.2.14", "7.0.15", REDIS_VERSION, "7.4.7"),
+            *("8.0.2", "8.2.3", "8.4.0", "8.6.2", "8.8.0", "8.10.0"),
             *("valkey-8.0.1", "valkey-8.1.8", "valkey-9.0.3", "valkey-9.1.2"),
         )
     }

@@ -25,7 +25,7 @@ CHECKED_LATER = ("dir", "locale-collate", "vset-", "search-", "ts-", "bf-", "cf-
 UNCHECKED_IN_6_2 = ("save", "unixsocketperm")
 
 
-@pytest.mark.parametrize("name", [name_of(each) for each in RELEASES if each != (8, 4)])
+@pytest.mark.parametrize("name", [name_of(each) for each in RELEASES if each not in ((8, 4), (8, 10))])
 def test_each_directive_in_a_file(name, tmp_path):
     """A wrong second line shows whether the first one was accepted. No real 8.4 is to be had."""
     program = real_program(name)
