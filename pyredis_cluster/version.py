@@ -14,7 +14,7 @@ from releases of 7.2 after the fork, such as `7.2.11`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from types import MappingProxyType
 
@@ -117,3 +117,15 @@ DEFAULT_NAME = name_of(DEFAULT)
 def directive_for(name: str) -> tuple[str, str]:
     """The directive and its value that select the version with this name, such as `8.6` or `valkey-9.1`."""
     return "valkey-version" if name.startswith(_VALKEY) else "redis-version", name.removeprefix(_VALKEY)
+
+
+def with_nearest(refusal: str, wanted: str, names: Sequence[str]) -> str:
+    """Add to the refusal of the version `wanted` which of `names` to use instead, if it is a number."""
+    if f"{wanted}0" in names:  # as Python, TOML and YAML read it without quotes
+        return f"{refusal}; for {wanted}0, put the number in quotes"
+    try:
+        asked = version(wanted if "." in wanted else f"{wanted}.99")
+    except ValueError:
+        return refusal
+    older = [name for name in names if version(name) <= asked]
+    return f"{refusal}; the nearest is {older[-1] if older else names[0]}"

@@ -37,6 +37,7 @@ MODULES: Final = {
     "hashes.expiry": "",
     "hashes.fields": "hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hset hsetnx "
     "hstrlen hvals",
+    "hashes.imports": "",
     "hashes.picks": "hrandfield hscan",
     "hashes.valkey_expiry": "",
     "hyperloglog": "pfadd pfcount pfdebug pfmerge pfselftest",
@@ -53,6 +54,7 @@ MODULES: Final = {
     "keys.migrate": "migrate",
     "keys.object": "object",
     "keys.sort": "sort sort_ro",
+    "lists.bulk_moves": "",
     "lists.elements": "lindex linsert llen lpos lrange lrem lset ltrim",
     "lists.ends": "lpop lpush lpushx rpop rpush rpushx",
     "lists.moves": "blmove blmpop blpop brpop brpoplpush lmove lmpop rpoplpush",
@@ -75,6 +77,7 @@ MODULES: Final = {
     "server.module": "module",
     "server.slowlog": "monitor slowlog",
     "sets.algebra": "sdiff sdiffstore sinter sintercard sinterstore sunion sunionstore",
+    "sets.cardinalities": "",
     "sets.members": "sadd scard sismember smembers smismember smove srem",
     "sets.picks": "spop srandmember sscan",
     "sorted_sets.algebra": "zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore",

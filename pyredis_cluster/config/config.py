@@ -440,7 +440,8 @@ class Config:
                 raise _failed(written, "can't set protected config")
             if directive.not_while_loading and is_loading:
                 raise _LOADING
-            if name in names:
+            has_alias = self.version >= (8, 10) and directive in map(known.get, names)
+            if name in names or has_alias:
                 raise _failed(written, "duplicate parameter")
             names.append(name)
         return names

@@ -62,6 +62,12 @@ def _unknown_without_empty_list(argv: list[bytes]) -> CommandError:
     return CommandError(unknown_command(argv).message.removesuffix(b", with args beginning with: "))
 
 
+def _unknown_or_unsupported(argv: list[bytes]) -> CommandError:
+    if argv[0].lower() == b"backup":
+        return CommandError("ERR BACKUP is not supported by this server")
+    return _unknown_without_empty_list(argv)
+
+
 _REDIS_7_2 = Refusals(
     unknown_command,
     "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE",
@@ -88,6 +94,7 @@ _SINCE_7_4 = replace(
 _SINCE_8_0 = replace(_SINCE_7_4, sorts_plain_numbers_only=True)
 _SINCE_8_6 = replace(_SINCE_8_0, unknown_command=_unknown_without_empty_list, checks_arity_for_scripts=True)
 _SINCE_8_8 = replace(_SINCE_8_6, sorts_hexadecimal=True, tracks_despite_overlap=False)
+_SINCE_8_10 = replace(_SINCE_8_8, unknown_command=_unknown_or_unsupported)
 _VALKEY_8_0 = replace(_SINCE_7_4, empties_failed_transaction=True)
 _VALKEY_9_0 = replace(
     _VALKEY_8_0,
@@ -120,6 +127,8 @@ _BEFORE_7_0 = Refusals(
 
 def refusals_of(of: Version) -> Refusals:
     """The error texts and rules of Redis version `of`."""
+    if of >= version("8.10"):
+        return _SINCE_8_10
     if of >= version("8.8"):
         return _SINCE_8_8
     if of >= version("8.0"):

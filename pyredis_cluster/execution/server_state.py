@@ -409,7 +409,7 @@ class ServerState:
                 if event_class == NOTIFY_NEW:
                     self.blocking.signal(db.index, key)
                 else:
-                    self.blocking.signal_if_replaced(db, key)
+                    self.blocking.key_changed(db, key)
             if event_class != NOTIFY_NEW and self.keyspace.ledger is not None:
                 # Count the memory of the key. When a key is created, its value is still incomplete, so it is
                 # counted at the event that follows, such as `set`.

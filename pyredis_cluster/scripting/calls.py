@@ -135,6 +135,7 @@ class ScriptSession(Session):
         self.user = caller.user
         self.call.db = db
         self.resp = 2
+        self.fieldsets.clear()
         self.obeys = caller.obeys
         self.tracking = caller.tracking
         self._is_ordinary = caller.user.allows_everything

@@ -11,7 +11,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import find, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, take_text
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
-from pyredis_cluster.version import NAMES, VALKEY_NAMES
+from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
 DirectiveValue = str | int | bool | Sequence[str]
 """The value of a directive.
@@ -63,7 +63,8 @@ def with_version(
             continue
         option = name.replace("-", "_")
         if str(wanted) not in known:
-            raise ValueError(f"{option} {wanted!r}: the versions are {', '.join(known)}")
+            refusal = f"{option} {wanted!r}: the versions are {', '.join(known)}"
+            raise ValueError(with_nearest(refusal, str(wanted), known))
         if str(result.setdefault(name, wanted)) != str(wanted):
             raise ValueError(f"{option} is {wanted!r}, but `config` has {result[name]!r}")
     if modules is not None and result.setdefault("modules", modules) != modules:

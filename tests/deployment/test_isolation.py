@@ -169,7 +169,7 @@ async def play_and_reset(servers):
     [
         pytest.param({}, marks=pytest.mark.slow, id="7.2"),
         pytest.param({"redis_version": "6.2"}, marks=pytest.mark.long, id="6.2"),
-        pytest.param({"redis_version": "8.8"}, marks=pytest.mark.long, id="8.8"),
+        pytest.param({"redis_version": "8.10"}, marks=pytest.mark.long, id="8.10"),
         pytest.param({"valkey_version": "9.1"}, marks=pytest.mark.long, id="valkey-9.1"),
     ],
 )

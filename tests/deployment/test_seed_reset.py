@@ -130,7 +130,7 @@ async def test_a_reset_does_not_write_unchanged_keys(shape, change, seed, monkey
 @virtual_time(limit_s=3600)
 async def test_a_reset_undoes_every_command(tmp_path):
     (tmp_path / "seed").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
-    async with Server(load=tmp_path / "seed", redis_version="8.8") as server:
+    async with Server(load=tmp_path / "seed", redis_version="8.10") as server:
         values = values_for(SIZE) | {"dump": server.run("DUMP", f"{TAG}zset").decode("latin-1")}
         first = data_of(server)
         for case in CASES:

@@ -24,7 +24,7 @@ from pyredis_cluster.cli.up.shape import (
     remembered,
 )
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
-from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
+from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES, with_nearest
 
 AUTO: Final = "auto"
 FIRST_PORT: Final = 7000
@@ -47,6 +47,17 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
         if value == AUTO:
             return 0
         return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
+
+
+class _Version(click.Choice):  # type: ignore[type-arg]
+    """A version that can be emulated."""
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> object:
+        """The version. The error for any other names the nearest one."""
+        try:
+            return super().convert(value, param, ctx)
+        except click.BadParameter as error:
+            self.fail(with_nearest(error.message.rstrip("."), str(value), self.choices), param, ctx)
 
 
 def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
@@ -166,12 +177,10 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         ),
         click.option(
             "--redis-version",
-            type=click.Choice(NAMES),
+            type=_Version(NAMES),
             help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
         ),
-        click.option(
-            "--valkey-version", type=click.Choice(VALKEY_NAMES), help="Emulate this version of Valkey."
-        ),
+        click.option("--valkey-version", type=_Version(VALKEY_NAMES), help="Emulate this version of Valkey."),
         click.option(
             "--modules",
             metavar="NAME,...",

@@ -24,6 +24,7 @@ from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, READONLY, WRITE, Handler
 from pyredis_cluster.execution.declarations.keyspec import (
     ACCESS,
+    INCOMPLETE,
     OW,
     RO,
     UPDATE,
@@ -382,6 +383,8 @@ def _naming_missing_member(handler: Handler, call: Call, argv: list[bytes]) -> R
 
 
 geo.since("8.0.0", "GEORADIUS", "GEORADIUS_RO", *_WITH_MEMBER, wrap=with_short_coordinates)
+geo.since("8.10.0", "GEORADIUS", keys=store_keys(6, OW | UPDATE | INCOMPLETE))
+geo.since("8.10.0", "GEORADIUSBYMEMBER", keys=store_keys(5, OW | UPDATE | INCOMPLETE))
 geo.since("valkey-9.0.0", *_WITH_MEMBER, "GEOSEARCHSTORE", wrap=_naming_missing_member)
 geo.since("valkey-9.1.0", "GEORADIUS", keys=store_keys(6, OW | UPDATE | VARIABLE_FLAGS))
 geo.since("valkey-9.1.0", "GEORADIUSBYMEMBER", keys=store_keys(5, OW | UPDATE | VARIABLE_FLAGS))

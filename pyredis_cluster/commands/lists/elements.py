@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import islice
 
 from pyredis_cluster.commands.arguments.databases import INT32_MAX, INT32_MIN
@@ -116,7 +117,7 @@ def lindex(call: Call, argv: list[bytes]) -> Reply:
         "is O(1)."
     ),
 )
-def lset(call: Call, argv: list[bytes]) -> Reply:
+def lset(call: Call, argv: list[bytes], *, truncates_index: bool = True) -> Reply:
     """LSET key index element
 
     `OK`. Raises an error if the list does not exist or has no such index.
@@ -129,8 +130,8 @@ def lset(call: Call, argv: list[bytes]) -> Reply:
     fill = db.keyspace.limits.list_max_listpack_size
     value.make_room(argv[3:], fill)
     length = len(value)
-    # Like Redis, use only the lowest 32 bits of the index. So 4294967296 (2 ** 32) means the first element.
-    index = (index + (1 << 31)) % (1 << 32) - (1 << 31)
+    if truncates_index:  # Redis uses only the lowest 32 bits, so 2 ** 32 means the first element.
+        index = (index + (1 << 31)) % (1 << 32) - (1 << 31)
     if index < 0:
         index += length
     if not 0 <= index < length:
@@ -139,6 +140,9 @@ def lset(call: Call, argv: list[bytes]) -> Reply:
     value.shrink(fill)
     db.changed(argv[1], NOTIFY_LIST, b"lset")
     return OK
+
+
+lists.since("8.10.0", "LSET")(partial(lset, truncates_index=False))
 
 
 @lists.command(

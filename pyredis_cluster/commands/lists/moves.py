@@ -21,8 +21,8 @@ from pyredis_cluster.protocol.reply import NULL_ARRAY, Reply
 
 _ENDS = (b"left", b"right")
 
-_SOURCE = KeyRange(1, flags=RW | ACCESS | DELETE)
-_DESTINATION = KeyRange(2, flags=RW | INSERT)
+SOURCE = KeyRange(1, flags=RW | ACCESS | DELETE)
+DESTINATION = KeyRange(2, flags=RW | INSERT)
 _TIMEOUT_HISTORY = (("6.0.0", "`timeout` is interpreted as a double instead of an integer."),)
 
 
@@ -30,7 +30,7 @@ _TIMEOUT_HISTORY = (("6.0.0", "`timeout` is interpreted as a double instead of a
     "LMOVE",
     arity=5,
     flags=WRITE | DENYOOM,
-    keys=(_SOURCE, _DESTINATION),
+    keys=(SOURCE, DESTINATION),
     since="6.2.0",
     syntax="source destination wherefrom=<LEFT | RIGHT> whereto=<LEFT | RIGHT>",
     summary="Moves an element from one end of a list to another list.",
@@ -40,8 +40,8 @@ def lmove(call: Call, argv: list[bytes]) -> Reply:
 
     The element that was moved, nil if the source does not exist.
     """
-    from_head = _is_left(argv[3])
-    to_head = _is_left(argv[4])
+    from_head = is_left(argv[3])
+    to_head = is_left(argv[4])
     return _move(call, argv[1], argv[2], from_head=from_head, to_head=to_head)
 
 
@@ -49,7 +49,7 @@ def lmove(call: Call, argv: list[bytes]) -> Reply:
     "RPOPLPUSH",
     arity=3,
     flags=WRITE | DENYOOM,
-    keys=(_SOURCE, _DESTINATION),
+    keys=(SOURCE, DESTINATION),
     since="1.2.0",
     syntax="source destination",
     summary="Moves the last element of a list to the head of another one.",
@@ -64,7 +64,8 @@ def rpoplpush(call: Call, argv: list[bytes]) -> Reply:
     return _move(call, argv[1], argv[2], from_head=False, to_head=True)
 
 
-def _is_left(word: bytes) -> bool:
+def is_left(word: bytes) -> bool:
+    """Parse `<LEFT | RIGHT>`. Raises SYNTAX_ERROR."""
     word = word.lower()
     if word == b"left":
         return True
@@ -206,7 +207,7 @@ def _blocking_pop(call: Call, argv: list[bytes], *, from_head: bool) -> Reply:
     "BLMOVE",
     arity=6,
     flags=WRITE | DENYOOM | BLOCKING,
-    keys=(_SOURCE, _DESTINATION),
+    keys=(SOURCE, DESTINATION),
     since="6.2.0",
     syntax="source destination wherefrom=<LEFT | RIGHT> whereto=<LEFT | RIGHT> timeout",
     summary="Moves an element from one end of a list to another list, waiting for one.",
@@ -217,8 +218,8 @@ def blmove(call: Call, argv: list[bytes]) -> Reply:
     The element that was moved. If the source does not exist, the client waits for it, and gets a null array
     after the timeout. Inside MULTI no command waits, and the reply is nil.
     """
-    from_head = _is_left(argv[3])
-    to_head = _is_left(argv[4])
+    from_head = is_left(argv[3])
+    to_head = is_left(argv[4])
     timeout_ms = parse_seconds(argv[5], call.now_ms)
     element = _move(call, argv[1], argv[2], from_head=from_head, to_head=to_head)
     if element is None:
@@ -231,7 +232,7 @@ def blmove(call: Call, argv: list[bytes]) -> Reply:
     "BRPOPLPUSH",
     arity=4,
     flags=WRITE | DENYOOM | BLOCKING,
-    keys=(_SOURCE, _DESTINATION),
+    keys=(SOURCE, DESTINATION),
     since="2.2.0",
     syntax="source destination timeout",
     summary="Moves the last element of a list to the head of another one, waiting for one.",

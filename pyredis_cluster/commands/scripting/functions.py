@@ -23,6 +23,7 @@ from pyredis_cluster.execution.declarations.command import (
     NOSCRIPT,
     STALE,
     WRITE,
+    CommandFlag,
 )
 from pyredis_cluster.execution.declarations.help import help_lines, with_help_changed
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RO, RW, UPDATE, KeyCount
@@ -358,3 +359,4 @@ RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]
 
 
 scripting.since("valkey-8.0.0", "FUNCTION HELP", wrap=with_help_changed({"\n    * Library description": ""}))
+scripting.since("8.10.0", "FCALL", "FCALL_RO", adds=CommandFlag.SCRIPT_RUNNER)

@@ -403,3 +403,4 @@ scripting.since(
     wrap=with_help("    Load a script into the scripts cache without executing it.", _SHOW_HELP),
 )
 scripting.since("valkey-9.1.0", "SCRIPT HELP", wrap=with_help_changed(_ENGINE_HELP))
+scripting.since("8.10.0", "EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", adds=CommandFlag.SCRIPT_RUNNER)

@@ -268,6 +268,7 @@ memory.since(
     "MEMORY STATS",
     wrap=with_zeros("clients.normal", "clients.normal.shared", "clients.normal.unshared"),
 )
+memory.since("8.10.0", "MEMORY STATS", wrap=with_zeros("script.VMs", "hash.templates"))
 
 
 memory.since(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import islice
 
 from pyredis_cluster.execution.call import Call
@@ -44,7 +45,7 @@ slowlog.before(
     tips=("request_policy:all_nodes", "nondeterministic_output"),
     history=(("4.0.0", "Entries have the client's address and name."),),
 )
-def slowlog_get(call: Call, argv: list[bytes]) -> Reply:
+def slowlog_get(call: Call, argv: list[bytes], *, counts_arguments: bool = False) -> Reply:
     """SLOWLOG GET [count]
 
     An array of entries, newest first: id, Unix time, microseconds, arguments, client address, client name.
@@ -52,7 +53,13 @@ def slowlog_get(call: Call, argv: list[bytes]) -> Reply:
     """
     if len(argv) > 3:
         raise subcommand_syntax(argv)
-    return latest_entries(call.server.slowlog, entry_count(argv[2]) if len(argv) == 3 else 10)
+    count = entry_count(argv[2]) if len(argv) == 3 else 10
+    return latest_entries(call.server.slowlog, count, counts_arguments=counts_arguments)
+
+
+slowlog.since("8.10.0", "SLOWLOG GET", history="Entries end with the request's number of arguments.")(
+    partial(slowlog_get, counts_arguments=True)
+)
 
 
 def entry_count(word: bytes) -> int:
@@ -60,11 +67,11 @@ def entry_count(word: bytes) -> int:
     return integer_between(word, -1, INT64_MAX, _BAD_COUNT)
 
 
-def latest_entries(log: RequestLog, count: int) -> Reply:
+def latest_entries(log: RequestLog, count: int, *, counts_arguments: bool = False) -> Reply:
     """The reply with the newest `count` entries of a log; -1 means all."""
     entries = log.entries
     shown = islice(entries, len(entries) if count < 0 else min(count, len(entries)))
-    return [list(entry) for entry in shown]
+    return [list(entry if counts_arguments else entry[:-1]) for entry in shown]
 
 
 @slowlog.before("7.0.0", "SLOWLOG GET")

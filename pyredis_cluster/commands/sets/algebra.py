@@ -21,7 +21,7 @@ from pyredis_cluster.protocol.reply import Reply, SetReply
 _UNORDERED = ("nondeterministic_output_order",)
 _TOO_MANY_KEYS = CommandError("ERR Number of keys can't be greater than number of args")
 
-_OF_ALL_ELEMENTS = "O(N) where N is the total number of elements in all given sets."
+OF_ALL_ELEMENTS = "O(N) where N is the total number of elements in all given sets."
 _OF_SMALLEST_SET = (
     "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets."
 )
@@ -83,12 +83,18 @@ def sintercard(call: Call, argv: list[bytes]) -> Reply:
     The number of members that all given sets have, at most `limit` unless that is 0. Raises WRONG_TYPE,
     SYNTAX_ERROR, and errors for invalid numbers.
     """
+    keys, options = keys_and_options(argv)
+    limit = intercard_limit(options)
+    _, members = _intersection(_read(call, keys))
+    return len(list(islice(members, limit or None)))
+
+
+def keys_and_options(argv: list[bytes]) -> tuple[list[bytes], list[bytes]]:
+    """Split the arguments `numkeys key [key ...] [option ...]`. Raises an error for a wrong `numkeys`."""
     count = integer_between(argv[1], 1, INT64_MAX, NUMKEYS_NOT_POSITIVE)
     if count > len(argv) - 2:
         raise _TOO_MANY_KEYS
-    limit = intercard_limit(argv[2 + count :])
-    _, members = _intersection(_read(call, argv[2 : 2 + count]))
-    return len(list(islice(members, limit or None)))
+    return argv[2 : 2 + count], argv[2 + count :]
 
 
 @sets.command(
@@ -131,7 +137,7 @@ def _union(found: list[Set | None], limits: EncodingLimits) -> Set:
     tips=_UNORDERED,
     syntax="key [key ...]",
     summary="Returns the union of several sets.",
-    complexity=_OF_ALL_ELEMENTS,
+    complexity=OF_ALL_ELEMENTS,
 )
 def sunion(call: Call, argv: list[bytes]) -> Reply:
     """SUNION key [key ...]
@@ -148,7 +154,7 @@ def sunion(call: Call, argv: list[bytes]) -> Reply:
     keys=(KeyRange(1, flags=OW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS)),
     syntax="destination key [key ...]",
     summary="Stores the union of several sets.",
-    complexity=_OF_ALL_ELEMENTS,
+    complexity=OF_ALL_ELEMENTS,
 )
 def sunionstore(call: Call, argv: list[bytes]) -> Reply:
     """SUNIONSTORE destination key [key ...]
@@ -191,7 +197,7 @@ def _difference(found: list[Set | None], limits: EncodingLimits) -> Set:
     tips=_UNORDERED,
     syntax="key [key ...]",
     summary="Returns the members of a set that several others do not have.",
-    complexity=_OF_ALL_ELEMENTS,
+    complexity=OF_ALL_ELEMENTS,
 )
 def sdiff(call: Call, argv: list[bytes]) -> Reply:
     """SDIFF key [key ...]
@@ -208,7 +214,7 @@ def sdiff(call: Call, argv: list[bytes]) -> Reply:
     keys=(KeyRange(1, flags=OW | UPDATE), KeyRange(2, last=-1, flags=RO | ACCESS)),
     syntax="destination key [key ...]",
     summary="Stores the members of a set that several others do not have.",
-    complexity=_OF_ALL_ELEMENTS,
+    complexity=OF_ALL_ELEMENTS,
 )
 def sdiffstore(call: Call, argv: list[bytes]) -> Reply:
     """SDIFFSTORE destination key [key ...]

@@ -12,6 +12,7 @@ from itertools import chain, islice, takewhile
 from typing import Final
 
 from pyredis_cluster.commands.streams.effects import count_delivery, propagate_claim
+from pyredis_cluster.commands.streams.read_caps import NO_ENTRIES, ids_after
 from pyredis_cluster.commands.streams.read_options import ReadOptions
 from pyredis_cluster.commands.streams.reads import ReadRules, read_new, xreadgroup
 from pyredis_cluster.execution.call import Call
@@ -62,12 +63,16 @@ def _read_idle_and_new(
     assert options.min_idle_ms is not None
     now_ms = call.now_ms
     idle_since_ms = now_ms - options.min_idle_ms
-    delivered = (each for each in group.by_time() if each[1] not in group.released)
-    by_time = chain(((0, entry_id) for entry_id in group.released), delivered)
-    idle = takewhile(lambda each: each[0] <= idle_since_ms, by_time)
-    existing = (each for each in idle if each[1] in stream)
+    if options.caps is not None:
+        offered = _offered(stream, group, idle_since_ms, now_ms)
+        if (first := next(offered, None)) is None:
+            return None
+        count = options.caps.admit(key, chain([first], offered), options.count, call.resp)
+        if not count:
+            return NO_ENTRIES
+        options = replace(options, count=count, caps=None)
     found = []
-    for delivered_ms, entry_id in list(islice(existing, options.count or None)):
+    for delivered_ms, entry_id in list(islice(_idle(stream, group, idle_since_ms), options.count or None)):
         entry = group.pending[entry_id]
         found.append(_encode(stream, entry_id, now_ms - delivered_ms, entry.delivery_count))
         group.assign(entry_id, entry, consumer, now_ms)
@@ -80,6 +85,22 @@ def _read_idle_and_new(
         found += [_encode(stream, entry_id, 0, 0) for entry_id in new_ids]
         read_new(call, rules, rest, key, stream, group, consumer)
     return b"*%d\r\n%b" % (len(found), b"".join(found)) if found else None
+
+
+def _idle(stream: Stream, group: StreamGroup, idle_since_ms: int) -> Iterator[tuple[int, StreamId]]:
+    """The entries that can be claimed, each after the time of its last delivery."""
+    delivered = (each for each in group.by_time() if each[1] not in group.released)
+    by_time = chain(((0, entry_id) for entry_id in group.released), delivered)
+    idle = takewhile(lambda each: each[0] <= idle_since_ms, by_time)
+    return (each for each in idle if each[1] in stream)
+
+
+def _offered(stream: Stream, group: StreamGroup, idle_since_ms: int, now_ms: int) -> Iterator[bytes]:
+    """The encoded entries that a read without limits would deliver."""
+    for delivered_ms, entry_id in _idle(stream, group, idle_since_ms):
+        yield _encode(stream, entry_id, now_ms - delivered_ms, group.pending[entry_id].delivery_count)
+    for entry_id in ids_after(stream, group.last_id):
+        yield _encode(stream, entry_id, 0, 0)
 
 
 def _encode(stream: Stream, entry_id: StreamId, idle_ms: int, deliveries: int) -> bytes:

@@ -5,13 +5,24 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pyredis_cluster.commands.arguments.timeouts import parse_milliseconds
+from pyredis_cluster.commands.streams.read_caps import Caps
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, c_string
 from pyredis_cluster.protocol.numbers import integer
 
 _BAD_IDLE_TIME = CommandError("ERR min-idle-time is not an integer or out of range")
 _NEGATIVE_IDLE_TIME = CommandError("ERR min-idle-time must be a positive integer")
+_COUNT_ABOVE_CAP = CommandError("ERR MAXCOUNT must be greater than or equal to COUNT")
 _NO_GROUP_OPTION = CommandError("ERR Missing GROUP option for XREADGROUP")
 
+_ARGUMENT_COUNTS = {
+    b"noack": 0,
+    b"count": 1,
+    b"block": 1,
+    b"claim": 1,
+    b"maxcount": 1,
+    b"maxsize": 1,
+    b"group": 2,
+}
 _LATEST_MS = 1 << 50
 """A far-future Unix time that stands in for "now" when checking that now + timeout fits into 64 bits."""
 
@@ -34,13 +45,17 @@ class ReadOptions:
     """Whether entries count as acknowledged when they are delivered (NOACK)."""
     min_idle_ms: int | None = None
     """The argument of CLAIM, if it is given."""
+    caps: Caps | None = None
+    """MAXCOUNT and MAXSIZE, if one of them is given."""
 
 
-def read_options(argv: list[bytes], *, is_group: bool, is_script: bool, has_claim: bool) -> ReadOptions:
+def read_options(
+    argv: list[bytes], *, is_group: bool, is_script: bool, has_claim: bool, has_caps: bool
+) -> ReadOptions:
     """Parse a request of XREAD, or of XREADGROUP if `is_group` is set. The ids stay unparsed.
 
     Raises an error for invalid arguments, and for BLOCK if a script sends the request. `has_claim` says
-    whether the option CLAIM exists.
+    whether the option CLAIM exists, and `has_caps` whether MAXCOUNT and MAXSIZE do.
     """
     options = ReadOptions([], [])
     has_group = False
@@ -84,13 +99,39 @@ def read_options(argv: list[bytes], *, is_group: bool, is_script: bool, has_clai
         elif option == b"claim" and at < last and has_claim:
             options.min_idle_ms = _min_idle_ms(argv[at + 1], is_group=is_group)
             at += 2
+        elif option in (b"maxcount", b"maxsize") and at < last and has_caps:
+            _set_cap(options, option, integer(argv[at + 1]))
+            at += 2
         else:
             raise SYNTAX_ERROR
     if not options.keys:
         raise SYNTAX_ERROR
     if is_group and not has_group:
         raise _NO_GROUP_OPTION
+    if options.caps is not None and options.count > options.caps.max_count:
+        raise _COUNT_ABOVE_CAP
     return options
+
+
+def _set_cap(options: ReadOptions, option: bytes, value: int) -> None:
+    if value <= 0:
+        raise CommandError(b"ERR %b must be a positive integer" % option.upper())
+    options.caps = options.caps or Caps()
+    if option == b"maxcount":
+        options.caps.max_count = value
+    else:
+        options.caps.max_bytes = value
+
+
+def key_positions(argv: list[bytes]) -> list[int]:
+    """The indexes of the keys in `argv`, even if a group or consumer is named STREAMS."""
+    at = 1
+    while at < len(argv) and argv[at].lower() in _ARGUMENT_COUNTS:
+        at += 1 + _ARGUMENT_COUNTS[argv[at].lower()]
+    key_count, rest = divmod(len(argv) - at - 1, 2)
+    if key_count <= 0 or rest or argv[at].lower() != b"streams":
+        return []
+    return list(range(at + 1, at + 1 + key_count))
 
 
 def _min_idle_ms(text: bytes, *, is_group: bool) -> int:

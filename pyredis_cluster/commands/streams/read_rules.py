@@ -8,10 +8,19 @@ from functools import partial
 
 from pyredis_cluster.commands.streams.claiming_reads import read_and_claim
 from pyredis_cluster.commands.streams.ids import INVALID_ID, parse_id
-from pyredis_cluster.commands.streams.read_options import read_options
-from pyredis_cluster.commands.streams.reads import NEWEST_IN_GROUP, READ_SYNTAX, ReadRules, xread, xreadgroup
+from pyredis_cluster.commands.streams.read_options import key_positions, read_options
+from pyredis_cluster.commands.streams.reads import (
+    KEYS,
+    KEYS_AFTER_GROUP,
+    NEWEST_IN_GROUP,
+    READ_SYNTAX,
+    ReadRules,
+    xread,
+    xreadgroup,
+)
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.group import Group
+from pyredis_cluster.execution.declarations.keyspec import INCOMPLETE
 from pyredis_cluster.execution.declarations.wrappers import reworded
 from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.stream_id import MIN_ID, StreamId, id_text, previous_id
@@ -26,6 +35,7 @@ _VALKEY_8_1 = ReadRules(scripts_may_block=True, propagates_counter=True)
 _VALKEY_8_0 = replace(_VALKEY_8_1, count_as_read=Stream.count_as_read)
 _REDIS_7_4 = replace(_VALKEY_8_1, history_is_change=False)
 _REDIS_8_4 = replace(_REDIS_7_4, has_claim=True, claims_advance=False)
+_REDIS_8_10 = replace(_REDIS_8_4, has_caps=True)
 
 _LastId = Callable[[Stream], StreamId]
 
@@ -34,7 +44,9 @@ def _xread(rules: ReadRules, last_id: _LastId, call: Call, argv: list[bytes]) ->
     """XREAD with the id `+`, which returns the last entry."""
     if b"+" not in argv:
         return xread(call, argv, rules)
-    options = read_options(argv, is_group=False, is_script=False, has_claim=rules.has_claim)
+    options = read_options(
+        argv, is_group=False, is_script=False, has_claim=rules.has_claim, has_caps=rules.has_caps
+    )
     ids = [
         _before_last(call, key, last_id) if text == b"+" else text
         for key, text in zip(options.keys, options.ids, strict=True)
@@ -57,7 +69,9 @@ def _last_id_of_valkey_8(stream: Stream) -> StreamId:
 
 def _xreadgroup(rules: ReadRules, call: Call, argv: list[bytes]) -> Reply:
     """Run XREADGROUP of newer versions: refuse the id `+` with its own error, and handle CLAIM if given."""
-    options = read_options(argv, is_group=True, is_script=False, has_claim=rules.has_claim)
+    options = read_options(
+        argv, is_group=True, is_script=False, has_claim=rules.has_claim, has_caps=rules.has_caps
+    )
     try:
         if options.min_idle_ms is not None:
             return read_and_claim(call, argv, rules, options)
@@ -91,3 +105,26 @@ streams.since(
     syntax="(group-block=GROUP group:string consumer:string) "
     + READ_SYNTAX.format("[CLAIM min-idle-time:integer] [NOACK] "),
 )(partial(_xreadgroup, _REDIS_8_4))
+
+_CAPPED_SYNTAX = READ_SYNTAX.replace(
+    "[BLOCK", "[MAXCOUNT maxcount:integer@8.10.0] [MAXSIZE maxsize:integer@8.10.0] [BLOCK"
+)
+_CAPS_HISTORY = "Added the `MAXCOUNT` and `MAXSIZE` options."
+streams.since(
+    "8.10.0",
+    "XREAD",
+    wrap=_naming_plus,
+    keys=replace(KEYS, flags=KEYS.flags | INCOMPLETE),
+    get_keys=key_positions,
+    syntax=_CAPPED_SYNTAX.format(""),
+    history=_CAPS_HISTORY,
+)(partial(_xread, _REDIS_8_10, Stream.newest_id))
+streams.since(
+    "8.10.0",
+    "XREADGROUP",
+    keys=replace(KEYS_AFTER_GROUP, flags=KEYS.flags | INCOMPLETE),
+    get_keys=key_positions,
+    syntax="(group-block=GROUP group:string consumer:string) "
+    + _CAPPED_SYNTAX.format("[CLAIM min-idle-time:integer] [NOACK] "),
+    history=_CAPS_HISTORY,
+)(partial(_xreadgroup, _REDIS_8_10))

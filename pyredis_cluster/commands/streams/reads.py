@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -10,6 +10,7 @@ from pyredis_cluster.commands.streams.effects import count_delivery, propagate_c
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import consumer_of
 from pyredis_cluster.commands.streams.ids import parse_id
+from pyredis_cluster.commands.streams.read_caps import NO_ENTRIES, ids_after
 from pyredis_cluster.commands.streams.read_counters import count_as_read
 from pyredis_cluster.commands.streams.read_options import ReadOptions, read_options
 from pyredis_cluster.execution.call import Call
@@ -30,8 +31,8 @@ _NEW_IN_XREAD = CommandError(
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 )
 
-_KEYS = KeyWord(1, word="STREAMS", last=-1, limit=2, flags=RO | ACCESS)
-_KEYS_AFTER_GROUP = replace(_KEYS, begin=4)
+KEYS = KeyWord(1, word="STREAMS", last=-1, limit=2, flags=RO | ACCESS)
+KEYS_AFTER_GROUP = replace(KEYS, begin=4)
 READ_SYNTAX = "[COUNT count] [BLOCK milliseconds:integer] {}(STREAMS key ... id:string ...)"
 
 
@@ -43,6 +44,8 @@ class ReadRules:
     """Whether BLOCK has no effect in a script, instead of being an error."""
     has_claim: bool = False
     """Whether the option CLAIM exists."""
+    has_caps: bool = False
+    """Whether the options MAXCOUNT and MAXSIZE exist."""
     history_is_change: bool = True
     """Whether reading pending entries counts as a change of the data."""
     propagates_counter: bool = False
@@ -60,14 +63,14 @@ ReadNew = Callable[[Call, ReadRules, ReadOptions, bytes, Stream, StreamGroup, St
 
 def _key_positions(argv: list[bytes]) -> list[int]:
     """The indexes in `argv` of the keys of XREADGROUP, even if the option GROUP is missing."""
-    return _KEYS_AFTER_GROUP.positions(argv) or _KEYS.positions(argv) or []
+    return KEYS_AFTER_GROUP.positions(argv) or KEYS.positions(argv) or []
 
 
 @streams.command(
     "XREAD",
     arity=-4,
     flags=READONLY | BLOCKING,
-    keys=_KEYS,
+    keys=KEYS,
     since="5.0.0",
     syntax=READ_SYNTAX.format(""),
     summary="Returns the entries of streams that come after given ids, and can wait for them.",
@@ -81,7 +84,9 @@ def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
     request.
     """
     is_script = call.session.is_script and not rules.scripts_may_block
-    options = read_options(argv, is_group=False, is_script=is_script, has_claim=rules.has_claim)
+    options = read_options(
+        argv, is_group=False, is_script=is_script, has_claim=rules.has_claim, has_caps=rules.has_caps
+    )
     read = call.db.read
     ids: list[StreamId] = []
     for key, text in zip(options.keys, options.ids, strict=True):
@@ -95,8 +100,13 @@ def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
     found: list[tuple[bytes, bytes]] = []
     for key, after in zip(options.keys, ids, strict=True):
         stream = read(key, Stream)
-        if stream is not None and stream.newest_id() > after:
+        if stream is None or stream.newest_id() <= after:
+            continue
+        if options.caps is None:
             found.append((key, stream.reply(stream.spans_after(after, options.count))))
+        elif not options.caps.are_reached:
+            count = _admit(call, options, key, stream, ids_after(stream, after))
+            found.append((key, stream.reply(stream.spans_after(after, count)) if count else NO_ENTRIES))
     if found:
         return _by_key(call, found)
     if options.timeout_ms is None:
@@ -105,6 +115,19 @@ def xread(call: Call, argv: list[bytes], rules: ReadRules = _RULES) -> Reply:
         # `$` is replaced by the present last id, so that entries added while the client waits are found.
         argv = [*argv[: -len(ids)], *map(id_text, ids)]
     return call.block(options.keys, options.timeout_ms, NULL_ARRAY, Stream, argv=argv)
+
+
+def _admit(call: Call, options: ReadOptions, key: bytes, stream: Stream, ids: Iterable[StreamId]) -> int:
+    """How many of these entries the caps of the request allow."""
+    assert options.caps is not None
+    entries = (stream.entry_reply(each) or _deleted_entry(call, each) for each in ids)
+    return options.caps.admit(key, entries, options.count, call.resp)
+
+
+def _deleted_entry(call: Call, entry_id: StreamId) -> bytes:
+    text = id_text(entry_id)
+    nothing = b"_" if call.resp >= 3 else b"*-1"
+    return b"*2\r\n$%d\r\n%b\r\n%b\r\n" % (len(text), text, nothing)
 
 
 def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
@@ -125,7 +148,7 @@ def _by_key(call: Call, found: list[tuple[bytes, bytes]]) -> Raw:
     "XREADGROUP",
     arity=-7,
     flags=WRITE | BLOCKING,
-    keys=_KEYS_AFTER_GROUP,
+    keys=KEYS_AFTER_GROUP,
     get_keys=_key_positions,
     since="5.0.0",
     syntax="(group-block=GROUP group:string consumer:string) " + READ_SYNTAX.format("[NOACK] "),
@@ -152,7 +175,9 @@ def xreadgroup(
     group does not exist, or is deleted while the client waits.
     """
     is_script = call.session.is_script and not rules.scripts_may_block
-    options = read_options(argv, is_group=True, is_script=is_script, has_claim=rules.has_claim)
+    options = read_options(
+        argv, is_group=True, is_script=is_script, has_claim=rules.has_claim, has_caps=rules.has_caps
+    )
     keyspace = call.keyspace
     sources = list(map(partial(_source, call, options.group), options.keys, options.ids))
     found: list[tuple[bytes, bytes]] = []
@@ -165,8 +190,10 @@ def xreadgroup(
             if options.is_acknowledged:
                 call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
         consumer.seen_ms = keyspace.now_ms
+        if options.caps is not None and options.caps.are_reached:
+            continue
         if after is not None:
-            found.append((key, _pending(call, stream, group, consumer, after, options.count)))
+            found.append((key, _pending(call, options, key, stream, group, consumer, after)))
             keyspace.dirty += rules.history_is_change
         elif entries := (read or read_new)(call, rules, options, key, stream, group, consumer):
             found.append((key, entries))
@@ -217,19 +244,29 @@ def _source(
 
 
 def _pending(
-    call: Call, stream: Stream, group: StreamGroup, consumer: StreamConsumer, after: StreamId, count: int
+    call: Call,
+    options: ReadOptions,
+    key: bytes,
+    stream: Stream,
+    group: StreamGroup,
+    consumer: StreamConsumer,
+    after: StreamId,
 ) -> bytes:
-    """Up to `count` entries with ids above `after` that are pending for `consumer`, encoded as a reply.
+    """Up to COUNT entries with ids above `after` that are pending for `consumer`, encoded as a reply.
 
     This counts as a new delivery of each entry that still exists, but replicas are not told of it.
     """
+    count = options.count
+    if options.caps is not None:
+        ids = (entry_id for entry_id, _ in consumer.pending.items(next_id(after)))
+        count = _admit(call, options, key, stream, ids)
+        if not count:
+            return NO_ENTRIES
     found: list[bytes] = []
     for entry_id, entry in consumer.pending.items(next_id(after)):
         reply = stream.entry_reply(entry_id)
         if reply is None:
-            text = id_text(entry_id)
-            nothing = b"_" if call.resp >= 3 else b"*-1"
-            reply = b"*2\r\n$%d\r\n%b\r\n%b\r\n" % (len(text), text, nothing)
+            reply = _deleted_entry(call, entry_id)
         else:
             group.assign(entry_id, entry, consumer, call.now_ms)
             count_delivery(call, entry)
@@ -255,7 +292,12 @@ def read_new(
     before = group.last_id
     if before >= stream.last_id:
         return None
-    ids, entries = stream.read_after(before, options.count)
+    count = options.count
+    if options.caps is not None and stream.newest_id() > before:
+        count = _admit(call, options, key, stream, ids_after(stream, before))
+        if not count:
+            return NO_ENTRIES
+    ids, entries = stream.read_after(before, count)
     if not ids:
         return None
     rules.count_as_read(stream, group, ids)

@@ -57,6 +57,8 @@ _COMPARISONS = {b"ifeq": IFEQ, b"ifne": IFNE, b"ifdeq": IFDEQ, b"ifdne": IFDNE}
 _REDIS_OPTIONS = SET_OPTIONS | {
     name: (flag, NX | XX | COMPARISONS & ~flag) for name, flag in _COMPARISONS.items()
 }
+_EXCLUSIVE_OPTIONS = _REDIS_OPTIONS | {b"nx": (NX, XX | COMPARISONS), b"xx": (XX, NX | COMPARISONS)}
+"""Before 8.10, NX and XX are refused only if they come before a comparison."""
 _VALKEY_OPTIONS = SET_OPTIONS | {
     b"nx": (NX, XX | IFEQ),
     b"xx": (XX, NX | IFEQ),
@@ -227,6 +229,7 @@ strings.since(
     history="Added 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE' options.",
 )(_set_handler(_REDIS_OPTIONS))
 strings.since("8.8.0", "SET")(_set_handler(_REDIS_OPTIONS, delete=delete_overdue, counts_expiry=True))
+strings.since("8.10.0", "SET")(_set_handler(_EXCLUSIVE_OPTIONS, delete=delete_overdue, counts_expiry=True))
 strings.since("valkey-8.0.0", "SET")(_set_handler(SET_OPTIONS, delete=delete_overdue))
 strings.since(
     "valkey-8.1.0",

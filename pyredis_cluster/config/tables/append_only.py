@@ -50,4 +50,26 @@ APPEND_ONLY_FILE: Declarations = [
         high=LLONG_MAX,
         since="8.4.0",
     ),
+    text(
+        "backupdirname",
+        "backupdir",
+        "Directory for the files of BACKUP.",
+        immutable=True,
+        acts=False,
+        since="8.10.0",
+    ),
+    number(
+        "backup-sealed-ttl",
+        0,
+        "Seconds for which BACKUP keeps its files; 0 sets no limit.",
+        acts=False,
+        since="8.10.0",
+    ),
+    text(
+        "preload-file",
+        "",
+        "Backup to load at the start. This server refuses to start with one.",
+        immutable=True,
+        since="8.10.0",
+    ),
 ]

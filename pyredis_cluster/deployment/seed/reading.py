@@ -125,6 +125,8 @@ class SeedReader:
             return f"{cause}. {_MODULE_ADVICE}"
         if cause.endswith(f"RDB format version {opcodes.REDIS_8_8_VERSION}"):
             return f"{cause}. Use `--redis-version 8.8`, or in tests the option redis_version=8.8."
+        if "RDB format version" in cause:
+            return f"{cause}. The newest formats that we can read are those of Redis 8.8 and Valkey 9.1."
         if "DB index is out of range" in cause or "configured to handle more than" in cause:
             owner = "cluster" if self._is_for_cluster else "server"
             count = counted(len(self._keyspace.databases), "database")

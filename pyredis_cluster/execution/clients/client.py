@@ -50,6 +50,7 @@ class Client:
         "connection",
         "created_ms",
         "fd",
+        "fieldsets",
         "follows_redirects",
         "gate",
         "id",
@@ -99,6 +100,8 @@ class Client:
         self.is_unix_socket = False
         self.uses_tls = False
         self.name = b""
+        self.fieldsets: dict[bytes, list[bytes]] = {}
+        """The lists of fields that HIMPORT PREPARE has named."""
         self.library_name = b""
         self.library_version = b""
         self.user = user
@@ -145,7 +148,8 @@ class Client:
         self.set_gate(GATE_REPLY, off or skip_next)
 
     def reset_modes(self) -> None:
-        """Forget the client's name, and undo READONLY, ASKING and CLIENT NO-TOUCH, NO-EVICT and REPLY."""
+        """Forget name and fieldsets, and undo READONLY, ASKING and CLIENT NO-TOUCH, NO-EVICT and REPLY."""
+        self.fieldsets.clear()
         self.name = b""
         self.is_asking = self.is_readonly = self.no_touch = self.no_evict = self.reply_off = False
         if self.skip_replies == 2:

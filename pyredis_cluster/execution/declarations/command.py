@@ -60,6 +60,7 @@ class CommandFlag(Flag):
     NO_MULTI = auto()
     MOVABLEKEYS = auto()
     ALLOW_BUSY = auto()
+    SCRIPT_RUNNER = auto()
     # COMMAND INFO does not show the flags from here on.
     PROTECTED = auto()
     TOUCHES_ARBITRARY_KEYS = auto()

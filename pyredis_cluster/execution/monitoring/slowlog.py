@@ -38,6 +38,8 @@ class SlowEntry(NamedTuple):
     argv: list[bytes]
     address: bytes
     name: bytes
+    argument_count: int
+    """The length of the request before it was shortened."""
 
 
 class RequestLog:
@@ -75,6 +77,7 @@ class RequestLog:
             if session.is_script
             else session.address.encode("utf-8", "surrogateescape"),
             name=session.name,
+            argument_count=len(argv),
         )
         self._count(entry.command.name if entry is not None else "", amount)
         self._next_id += 1

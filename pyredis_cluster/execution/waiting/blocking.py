@@ -97,6 +97,8 @@ class Blocking:
         self._needed: dict[_Place, Value] = {}
         """The value of each key when XREADGROUP blocked on it, to detect removal or overwriting."""
         self._needing: dict[_Place, set[Session]] = {}
+        self._growing: set[_Place] = set()
+        """The keys for which a client waits although they may exist, because it needs more elements."""
         self._ready: dict[_Place, None] = {}
         self._is_serving = False
         self.not_before_ms = 0
@@ -181,6 +183,16 @@ class Blocking:
             self.signal(*place)
         self._server.settle_alone()
         self._server.flush_outboxes()
+
+    def wait_for_growth(self, blocked: Blocked) -> None:
+        """Let a waiting client try again whenever one of its keys changes, not only when it is created."""
+        self._growing.update(blocked.places)
+
+    def key_changed(self, db: Database, key: bytes) -> None:
+        """Called for each change of a key other than its creation."""
+        if (db.index, key) in self._growing:
+            self.signal(db.index, key)
+        self.signal_if_replaced(db, key)
 
     def signal_if_replaced(self, db: Database, key: bytes) -> None:
         """If `key` was removed or overwritten, let clients that wait for it in XREADGROUP try again.
@@ -268,6 +280,7 @@ class Blocking:
                 if not sessions:
                     del self.waiting[place]
                     self._needed.pop(place, None)
+                    self._growing.discard(place)
             if place in self._needing:
                 self._needing[place].discard(session)
                 if not self._needing[place]:

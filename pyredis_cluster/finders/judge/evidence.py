@@ -16,7 +16,7 @@ from pyredis_cluster.finders.record.runs import Break, Call, Listener, Run, Sent
 
 POPS: Final = ("pop", "popmin", "popmax")
 """The endings of the commands that remove what they return."""
-_CONSUMING: Final = (*POPS, "lmove", "poplpush", "xreadgroup")
+_CONSUMING: Final = (*POPS, "lmove", "lmovem", "poplpush", "xreadgroup")
 _QUEUE: Final = (*_CONSUMING, "push")
 
 

@@ -18,7 +18,7 @@ from typing import Any, ClassVar, Final, NoReturn
 from pyredis_cluster.deployment.node import kill_keeping_data
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.server import Server
-from pyredis_cluster.version import NAMES, VALKEY_NAMES
+from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
 Version = tuple[int, ...] | float | str | None
 
@@ -196,7 +196,8 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
     for name in reversed(names):
         if name.split(".")[: len(wanted)] == wanted:
             return name
-    raise ValueError(unsupported(f"version {version!r} of {server_type}, only {', '.join(names)}"))
+    refusal = f"version {version!r} of {server_type}, only {', '.join(names)}"
+    raise ValueError(unsupported(with_nearest(refusal, ".".join(wanted), names)))
 
 
 def _text(value: Any) -> Any:

@@ -1,0 +1,124 @@
+"""HIMPORT, which creates hashes from field names that a connection has declared once.
+
+Redis stores these hashes in a compact encoding. Here they are ordinary ones.
+"""
+
+from __future__ import annotations
+
+from itertools import chain
+
+from pyredis_cluster.commands.hashes.fields import hashes
+from pyredis_cluster.config.events import NOTIFY_HASH
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.declarations.command import DENYOOM, NONE, WRITE, Category
+from pyredis_cluster.execution.declarations.keyspec import OW, UPDATE, KeyRange
+from pyredis_cluster.keyspace.types.hash import Hash
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.reply import OK, Reply
+
+_SINCE = "8.10.0"
+_TO_ALL_SHARDS = ("request_policy:all_shards",)
+_OF_FIELDS = "O(N) where N is the number of fields."
+_DUPLICATE_FIELD = CommandError("ERR duplicate field name in fieldset")
+_NO_FIELDSET = CommandError("ERR no such fieldset")
+_WRONG_COUNT = CommandError("ERR value count does not match fieldset field count")
+
+hashes.container(
+    "HIMPORT", categories=Category.HASH, since=_SINCE, summary="A container for commands that import hashes."
+)
+
+
+@hashes.command(
+    "HIMPORT PREPARE",
+    arity=-4,
+    flags=DENYOOM,
+    tips=_TO_ALL_SHARDS,
+    since=_SINCE,
+    syntax="fieldset-name field [field ...]",
+    summary="Names a list of fields for this connection.",
+    complexity=_OF_FIELDS,
+)
+def himport_prepare(call: Call, argv: list[bytes]) -> Reply:
+    """HIMPORT PREPARE fieldset-name field [field ...]
+
+    `OK`. Replaces a fieldset of that name. Raises an error if a field occurs twice.
+    """
+    fields = argv[3:]
+    if len(set(fields)) < len(fields):
+        raise _DUPLICATE_FIELD
+    call.session.fieldsets[argv[2]] = fields
+    return OK
+
+
+@hashes.command(
+    "HIMPORT SET",
+    arity=-5,
+    flags=WRITE | DENYOOM,
+    keys=KeyRange(2, flags=OW | UPDATE),
+    since=_SINCE,
+    syntax="key fieldset-name value [value ...]",
+    summary="Creates or replaces a hash, given a value for each field of a fieldset.",
+    complexity=_OF_FIELDS,
+)
+def himport_set(call: Call, argv: list[bytes]) -> Reply:
+    """HIMPORT SET key fieldset-name value [value ...]
+
+    `OK`. The fields are ordered by length, and then by name. Raises WRONG_TYPE, and errors for an unknown
+    fieldset and a wrong number of values.
+    """
+    key, name, *values = argv[2:]
+    db = call.db
+    old = db.write(key, Hash)
+    fields = call.session.fieldsets.get(name)
+    if fields is None:
+        raise _NO_FIELDSET
+    if len(values) != len(fields):
+        raise _WRONG_COUNT
+    pairs = sorted(zip(fields, values, strict=True), key=lambda pair: (len(pair[0]), pair[0]))
+    made = Hash()
+    for field, value in pairs:
+        made.set(field, value, call.keyspace.limits)
+    db.put(key, made)
+    db.changed(key, NOTIFY_HASH, b"hset")
+    db.notify_fields(key, b"hset", list(made.fields))
+    # Replicas and the AOF do not know the fieldset.
+    if old is not None:
+        call.propagate(b"DEL", key)
+    call.propagate(b"HSET", key, *chain.from_iterable(pairs))
+    return OK
+
+
+@hashes.command(
+    "HIMPORT DISCARD",
+    arity=3,
+    flags=NONE,
+    tips=_TO_ALL_SHARDS,
+    since=_SINCE,
+    syntax="fieldset-name",
+    summary="Forgets a fieldset of this connection.",
+)
+def himport_discard(call: Call, argv: list[bytes]) -> Reply:
+    """HIMPORT DISCARD fieldset-name
+
+    1 if the connection had that fieldset, else 0.
+    """
+    return int(call.session.fieldsets.pop(argv[2], None) is not None)
+
+
+@hashes.command(
+    "HIMPORT DISCARDALL",
+    arity=2,
+    flags=NONE,
+    tips=_TO_ALL_SHARDS,
+    since=_SINCE,
+    summary="Forgets all fieldsets of this connection.",
+    complexity="O(N) where N is the number of fieldsets.",
+)
+def himport_discardall(call: Call, argv: list[bytes]) -> Reply:
+    """HIMPORT DISCARDALL
+
+    The number of fieldsets that the connection had.
+    """
+    count = len(call.session.fieldsets)
+    call.session.fieldsets.clear()
+    return count
