@@ -81,8 +81,7 @@ class Call:
         """Wait until one of `keys` is ready, then run the request again; 0 ms waits for ever.
 
         Only keys of the type `kind` end the wait; None accepts any. If `argv` is given, it is run instead of
-        the request. With `needs_keys`, all keys must exist now, and the request also runs again when one of
-        them is removed or replaced.
+        the request. With `needs_keys`, the request also runs again when a key is removed or replaced.
 
         The handler must return the result: NO_REPLY, or `timeout_reply` if the client may not block (inside
         MULTI or a script).

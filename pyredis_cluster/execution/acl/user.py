@@ -15,11 +15,12 @@ from pyredis_cluster.execution.acl.permissions import (
     Check,
     Denial,
     find_denial,
+    may_access_key,
     may_read_all_keys,
     may_read_prefix,
     quick_check,
 )
-from pyredis_cluster.execution.acl.selector import Selector
+from pyredis_cluster.execution.acl.selector import READ, Selector
 from pyredis_cluster.execution.table import Entry
 from pyredis_cluster.protocol.errors import c_string
 from pyredis_cluster.protocol.reply import Reply, SetReply
@@ -244,6 +245,10 @@ class User:
             may_read_all_keys(each) and find_denial(self._catalog, [each], command, argv, database) is None
             for each in self.selectors
         )
+
+    def may_read_key(self, key: bytes) -> bool:
+        """Whether one selector allows reading `key`."""
+        return any(may_access_key(each, key, READ) for each in self.selectors)
 
     def may_read_prefix(self, prefix: bytes) -> bool:
         """Whether one selector allows reading every key that begins with `prefix`."""

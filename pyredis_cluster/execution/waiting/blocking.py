@@ -6,7 +6,7 @@ wait. There is no polling.
 
 1. A key is ready when it is **created**; a stream also when it gets an entry or loses a group. A key that is
    overwritten is not ready, whatever its new type is.
-2. XREADGROUP also runs again, and then fails, when its key is removed or replaced.
+2. XREADGROUP and TS.READ also run again when their key is removed or replaced. XREADGROUP then fails.
 3. A client is served with the value that the key has when its turn comes. Earlier values, as inside MULTI,
    are not seen.
 4. A client that still finds nothing goes to the end of the queue.
@@ -94,8 +94,8 @@ class Blocking:
         self.waiting: dict[_Place, dict[Session, None]] = {}
         self.sessions: dict[Session, None] = {}
         """The waiting clients, in the order in which they began to wait."""
-        self._needed: dict[_Place, Value] = {}
-        """The value of each key when XREADGROUP blocked on it, to detect removal or overwriting."""
+        self._needed: dict[_Place, Value | None] = {}
+        """The value of each key that a blocked client needs, to detect removal or overwriting."""
         self._needing: dict[_Place, set[Session]] = {}
         self._growing: set[_Place] = set()
         """The keys for which a client waits although they may exist, because it needs more elements."""
@@ -141,7 +141,7 @@ class Blocking:
         for place in places:
             self.waiting.setdefault(place, {})[session] = None
             if needs_keys:
-                self._needed[place] = db.values[place[1]]
+                self._needed[place] = db.values.get(place[1])
                 self._needing.setdefault(place, set()).add(session)
         self.sessions[session] = None
         session.become_blocked(blocked)

@@ -1,6 +1,7 @@
 """Time series: samples in the order of their times, with labels, retention and compaction rules.
 
 The facts come from the documentation and from the replies and dumps of the binary 1.12.2.
+`since.py` lists the changes of Redis 8.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ class TimeSeries(Module):
     command_names = """
         TS.CREATE TS.ALTER TS.ADD TS.MADD TS.INCRBY TS.DECRBY TS.DEL TS.CREATERULE TS.DELETERULE
         TS.GET TS.RANGE TS.REVRANGE TS.INFO TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYINDEX _TS.SHARD
+        TS.NRANGE@8.10.0 TS.NREVRANGE@8.10.0 TS.READ@8.10.0 TS.QUERYLABELS@8.10.0
     """
 
     def __init__(self, config: Config, keyspace: Keyspace) -> None:
@@ -57,6 +59,8 @@ class TimeSeries(Module):
     def declarations() -> Iterable[object]:
         from pyredis_cluster.modules.timeseries.commands import (  # noqa: F401
             declaring,
+            following,
+            joins,
             queries,
             reads,
             writes,
@@ -65,11 +69,16 @@ class TimeSeries(Module):
         return [declaring.commands]
 
     def value_loaders(self) -> Mapping[type[ModuleValue], Callable[[Fields], ModuleValue]]:
+        from pyredis_cluster.modules.timeseries.aggregators import aggregators_in
         from pyredis_cluster.modules.timeseries.series import Series
 
         def load(fields: Fields) -> Series:
             self.listen(on=True)
-            return Series.load(fields)
+            series = Series.load(fields)
+            known = aggregators_in(self.config.version)
+            if any(rule.buckets.name not in known for rule in series.rules):
+                raise ValueError("a rule has an aggregator of a later version")
+            return series
 
         return {Series: load}
 

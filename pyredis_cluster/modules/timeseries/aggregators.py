@@ -7,7 +7,9 @@ from dataclasses import astuple, dataclass
 from typing import ClassVar, Final, NamedTuple, Self
 
 from pyredis_cluster.keyspace.types.module_value import Field, Fields
+from pyredis_cluster.modules.timeseries import since
 from pyredis_cluster.modules.timeseries.chunks import Sample
+from pyredis_cluster.version import Version, has
 
 _LARGEST: Final = math.nextafter(math.inf, 0)
 
@@ -21,6 +23,15 @@ class Aggregator:
 
     of_nothing: ClassVar[float] = math.nan
     """The value of an empty bucket."""
+
+    @staticmethod
+    def accepts(value: float) -> bool:
+        """Whether a value takes part. Callers do not `add` the others."""
+        return not math.isnan(value)
+
+    def is_blank(self) -> bool:
+        """Whether the state shows no trace of a sample. A sum of zeros shows none either."""
+        return self == type(self)()
 
     def begin(self, start: int, end: int, before: Sample | None) -> None:
         """Learn the limits of the bucket, and the last sample before it."""
@@ -103,9 +114,23 @@ class _Sum(Last):
         self.value += value
 
 
-class _Count(_Sum):
+class Count(_Sum):
+    """The number of values."""
+
     def add(self, time: int, value: float) -> None:
         self.value += 1
+
+
+class _CountNan(Count):
+    @staticmethod
+    def accepts(value: float) -> bool:
+        return math.isnan(value)
+
+
+class _CountAll(Count):
+    @staticmethod
+    def accepts(value: float) -> bool:
+        return True
 
 
 @dataclass(slots=True)
@@ -185,6 +210,16 @@ class TimeWeighted(Aggregator):
     is_reversed: int = 0
     """Only in RDB data, where it is always 0."""
 
+    def is_blank(self) -> bool:
+        return not self.count
+
+    @property
+    def last(self) -> Sample | None:
+        """The sample at which the line ends so far. It may belong to an earlier bucket."""
+        if self.is_first_bucket and not self.count:
+            return None
+        return self.time, self.value
+
     def begin(self, start: int, end: int, before: Sample | None) -> None:
         self.bucket_start, self.bucket_end = start, end
         if before is not None:
@@ -227,7 +262,7 @@ AGGREGATORS: Final[dict[bytes, type[Aggregator]]] = {
     b"max": _Max,
     b"sum": _Sum,
     b"avg": _Average,
-    b"count": _Count,
+    b"count": Count,
     b"first": _First,
     b"last": Last,
     b"range": _Range,
@@ -237,7 +272,14 @@ AGGREGATORS: Final[dict[bytes, type[Aggregator]]] = {
     b"var.s": _SampleVariance,
     b"twa": TimeWeighted,
 }
+"""The aggregators that every version has."""
+ALL_AGGREGATORS: Final = AGGREGATORS | {b"countnan": _CountNan, b"countall": _CountAll}
 """In the order of their numbers in RDB data, which begin at 1."""
+
+
+def aggregators_in(version: Version) -> dict[bytes, type[Aggregator]]:
+    """The aggregators of a version of Redis."""
+    return ALL_AGGREGATORS if has(version, since.NAN) else AGGREGATORS
 
 
 class Buckets(NamedTuple):
@@ -249,7 +291,7 @@ class Buckets(NamedTuple):
 
     def aggregator(self) -> Aggregator:
         """The state of an empty bucket."""
-        return AGGREGATORS[self.name]()
+        return ALL_AGGREGATORS[self.name]()
 
     def around(self, time: int) -> tuple[int, int]:
         """The start of the bucket that has `time`, but at least 0, and the start of the next one."""

@@ -45,6 +45,8 @@ class _Index:
             self._keys.setdefault(label, set()).add(key)
 
     def find(self, filters: Sequence[Filter]) -> list[bytes]:
+        if not filters:
+            return list(self.labels)
         choices = [
             [self._keys.get((each.name, value), set()) for value in each.values or ()]
             for each in filters
@@ -65,7 +67,10 @@ class Catalog:
         """For each node, how often it had taken part in MIGRATE when it last answered a query."""
 
     def find(self, db: Database, filters: Sequence[Filter]) -> list[bytes]:
-        """The keys of the series that meet all filters, one of which is a matcher. Some may have expired."""
+        """The keys of the series that meet all filters, one of which is a matcher. Some may have expired.
+
+        Without filters, the keys of all series that have labels.
+        """
         return self._indexes[db.index].find(filters)
 
     def key_changed(self, db: Database, key: bytes) -> None:

@@ -6,11 +6,12 @@ of them is deleted, expires or is overwritten.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.keyspace.database import Database
-from pyredis_cluster.modules.timeseries.aggregators import Aggregator
+from pyredis_cluster.modules.timeseries.aggregators import Aggregator, TimeWeighted
 from pyredis_cluster.modules.timeseries.chunks import Sample
 from pyredis_cluster.modules.timeseries.series import Rule, Series
 
@@ -34,7 +35,21 @@ def rule_into(db: Database, destination: Series) -> Rule | None:
 def open_bucket(db: Database, destination: Series) -> Sample | None:
     """The sample that `destination` would get if the open bucket of its rule were closed now."""
     rule = rule_into(db, destination)
-    return None if rule is None or rule.start is None else (rule.start, rule.state.result())
+    if rule is None or rule.start is None:
+        return None
+    source = db.peek(destination.source or b"")
+    assert isinstance(source, Series)
+    if _is_empty(source, rule, source.last):
+        return None
+    return rule.start, rule.state.result()
+
+
+def _is_empty(source: Series, rule: Rule, last: Sample | None) -> bool:
+    """Whether the aggregator has skipped all samples of the open bucket, which ends with `last`."""
+    if last is None or rule.state.accepts(last[1]) or not rule.state.is_blank():
+        return False
+    start, end = rule.buckets.around(last[0])
+    return not any(rule.state.accepts(value) for _, value in source.between(start, end - 1))
 
 
 def destinations(db: Database, source: Series) -> Iterator[tuple[Rule, Series]]:
@@ -53,13 +68,19 @@ def appended(db: Database, source: Series, before: Sample | None, sample: Sample
             rule.start = start
             rule.state.begin(start, end, None)
         elif start > rule.start:
-            rule.state.end(sample)
-            if rule.start >= destination.retained_from:
-                _store(destination, rule.start, rule.state)
-            db.changed(rule.destination, NOTIFY_MODULE, b"ts.add:dest")
+            if not math.isnan(sample[1]):
+                rule.state.end(sample)
+            if not _is_empty(source, rule, before):
+                if rule.start >= destination.retained_from:
+                    _store(destination, rule.start, rule.state)
+                db.changed(rule.destination, NOTIFY_MODULE, b"ts.add:dest")
+            previous = rule.state.last if isinstance(rule.state, TimeWeighted) else None
+            if before is not None and not math.isnan(before[1]):
+                previous = before
             rule.start, rule.state = start, rule.buckets.aggregator()
-            rule.state.begin(start, end, before)
-        rule.state.add(*sample)
+            rule.state.begin(start, end, previous)
+        if rule.state.accepts(sample[1]):
+            rule.state.add(*sample)
 
 
 def rewritten(db: Database, source: Series, start: int, end: int) -> None:
@@ -73,7 +94,7 @@ def rewritten(db: Database, source: Series, start: int, end: int) -> None:
             destination.delete(open_start, rule.start)
             rule.start = open_start if last else None
         if final >= open_start:
-            rule.state = _aggregated(source, rule, open_start) or rule.buckets.aggregator()
+            rule.state = _aggregated(source, rule, open_start) or _begun(source, rule, open_start)
         if first < open_start:
             destination.delete(first + 1, min(final, open_start) - 1)
             for bucket in sorted({each for each in (first, final) if each < open_start}):
@@ -88,16 +109,25 @@ def _renew(source: Series, rule: Rule, destination: Series, start: int) -> None:
         destination.delete(start, start)
 
 
+def _begun(source: Series, rule: Rule, time: int) -> Aggregator:
+    """The state of the bucket that has `time`, before its first sample."""
+    start, end = rule.buckets.around(time)
+    state = rule.buckets.aggregator()
+    if isinstance(state, TimeWeighted):
+        state.begin(start, end, source.number_before(start))
+    return state
+
+
 def _aggregated(source: Series, rule: Rule, time: int) -> Aggregator | None:
     """The state of the bucket that has `time`; None if it is empty."""
     start, end = rule.buckets.around(time)
-    if not (samples := list(source.between(start, end - 1))):
+    samples = [sample for sample in source.between(start, end - 1) if rule.state.accepts(sample[1])]
+    if not samples:
         return None
-    state = rule.buckets.aggregator()
-    state.begin(start, end, source.before(start))
+    state = _begun(source, rule, time)
     for sample in samples:
         state.add(*sample)
-    if after := source.after(end - 1):
+    if isinstance(state, TimeWeighted) and (after := source.number_after(end - 1)):
         state.end(after)
     return state
 

@@ -7,13 +7,28 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice
-from typing import Final
+from typing import Final, TypeAlias
 
-from pyredis_cluster.modules.timeseries.aggregators import AGGREGATORS, Buckets, Last, TimeWeighted, height_at
+from pyredis_cluster.modules.timeseries import since
+from pyredis_cluster.modules.timeseries.aggregators import (
+    ALL_AGGREGATORS,
+    Aggregator,
+    Buckets,
+    Count,
+    Last,
+    TimeWeighted,
+    height_at,
+)
 from pyredis_cluster.modules.timeseries.chunks import Sample
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX
+from pyredis_cluster.version import Version, has
+
+Row: TypeAlias = tuple[int, *tuple[float, ...]]
+"""A sample, or the time of a bucket and a value for each aggregator."""
+_Neighbours: TypeAlias = tuple[Sample | None, Sample | None]
+"""The samples before and after a bucket, in the order of time."""
 
 MOST_EMPTY_BUCKETS: Final = 1_000_000
 _TOO_MANY: Final = CommandError(f"ERR TSDB: EMPTY would report more than {MOST_EMPTY_BUCKETS} empty buckets")
@@ -23,6 +38,7 @@ _TOO_MANY: Final = CommandError(f"ERR TSDB: EMPTY would report more than {MOST_E
 class Range:
     """What TS.RANGE asks for. `offset` is the distance from the start of a bucket to its reported time."""
 
+    version: Version
     start: int
     end: int
     is_reversed: bool = False
@@ -31,18 +47,19 @@ class Range:
     times: Sequence[int] | None = None
     values: tuple[float, float] | None = None
     buckets: Buckets | None = None
+    aggregators: Sequence[bytes] = ()
     offset: int = 0
     wants_empty: bool = False
     empty_count: int = 0
-    """The empty buckets so far, in all series of the request."""
+    """The empty buckets so far, for all series and aggregators of the request."""
 
-    def of(self, series: Series, latest: Sample | None) -> list[Sample]:
+    def of(self, series: Series, latest: Sample | None) -> list[Row]:
         """The result for a series whose open bucket, if that is wanted, is `latest`. Raises CommandError."""
         samples = self._selected(series, latest)
-        if self.buckets is not None:
-            buckets = _Aggregation(self, self.buckets, series).of(samples)
-            samples = ((min(start + self.offset, INT64_MAX), value) for start, value in buckets)
-        return list(islice(samples, self.count))
+        if self.buckets is None:
+            return list(islice(samples, self.count))
+        buckets = islice(_Aggregation(self, self.buckets, series).of(samples), self.count)
+        return [(min(start + self.offset, INT64_MAX), *values) for start, values in buckets]
 
     def _selected(self, series: Series, latest: Sample | None) -> Iterator[Sample]:
         if self.times is None:
@@ -64,18 +81,26 @@ class Range:
 
 
 class _Aggregation:
-    """One pass over the buckets of a range. In reverse, `first` and `last` follow the order of the pass."""
+    """One pass over the buckets of a range.
+
+    Before Redis 8.10, `first` and `last` follow the order of the pass, even in reverse.
+    """
 
     def __init__(self, query: Range, buckets: Buckets, series: Series) -> None:
         self._query, self._buckets, self._series = query, buckets, series
-        self._kind = AGGREGATORS[buckets.name]
+        self._kinds = [ALL_AGGREGATORS[name] for name in query.aggregators]
+        self._skips_nan = has(query.version, since.NAN)
+        self._is_uniform = has(query.version, since.UNIFORM_BUCKETS)
+        self._runs_backwards = query.is_reversed and not self._is_uniform
+        self._nan_times = range(0)
+        self._around_nan: _Neighbours = (None, None)
+        """The numbers around the latest run of NaN, so that a long run is searched only once."""
 
-    def of(self, samples: Iterator[Sample]) -> Iterator[Sample]:
-        """The start and the value of each bucket."""
+    def of(self, samples: Iterator[Sample]) -> Iterator[tuple[int, list[float]]]:
+        """The start and the values of each bucket."""
         query, sample = self._query, next(samples, None)
-        # Only the line of `twa` reaches beyond the range.
-        is_line = self._kind is TimeWeighted
-        previous = self._outside(is_later=query.is_reversed) if is_line else None
+        looks_outside = TimeWeighted in self._kinds or (self._is_uniform and query.wants_empty)
+        previous = self._outside(is_later=query.is_reversed) if looks_outside else None
         while sample is not None:
             yield from self._gap(previous, sample)
             start, end = self._buckets.around(sample[0])
@@ -86,31 +111,81 @@ class _Aggregation:
                 inside.append(sample)
             else:
                 sample = None
-            following = sample or (self._outside(is_later=not query.is_reversed) if is_line else None)
-            yield start, self._value(start, end, previous, inside, following)
+            following = sample or (self._outside(is_later=not query.is_reversed) if looks_outside else None)
+            if values := self._values(start, end, inside, self._neighbours(previous, following)):
+                yield start, values
             previous = inside[-1]
-        if is_line:
+        if looks_outside:
             yield from self._gap(previous, self._outside(is_later=not query.is_reversed))
 
     def _outside(self, *, is_later: bool) -> Sample | None:
         """The nearest sample beyond one end of the range."""
         return self._series.after(self._query.end) if is_later else self._series.before(self._query.start)
 
+    def _neighbours(self, previous: Sample | None, following: Sample | None) -> _Neighbours:
+        """The neighbours in the pass, with the nearest number in place of NaN."""
+        if TimeWeighted not in self._kinds and Last not in self._kinds:
+            return None, None
+        early, late = (following, previous) if self._query.is_reversed else (previous, following)
+        if self._skips_nan and early and math.isnan(early[1]):
+            early = self._numbers_around(early[0])[0]
+        if self._skips_nan and late and math.isnan(late[1]):
+            late = self._numbers_around(late[0])[1]
+        return early, late
+
+    def _numbers_around(self, time: int) -> _Neighbours:
+        if time not in self._nan_times:
+            early = self._series.number_before(time)
+            late = self._series.number_after(time)
+            self._nan_times = range(early[0] if early else 0, late[0] if late else INT64_MAX)
+            self._around_nan = early, late
+        return self._around_nan
+
+    def _values(self, start: int, end: int, inside: list[Sample], neighbours: _Neighbours) -> list[float]:
+        """The values of a bucket. Without EMPTY it has none if all aggregators skip all its samples."""
+        if self._query.is_reversed and self._is_uniform:
+            inside = inside[::-1]
+        limits = self._clipped(start, end)
+        values = []
+        is_reported = self._query.wants_empty
+        for kind in self._kinds:
+            accepted = inside
+            if self._skips_nan:
+                accepted = [sample for sample in inside if kind.accepts(sample[1])]
+            if accepted:
+                is_reported = True
+                values.append(self._value(kind(), limits, accepted, neighbours))
+            else:
+                values.append(self._empty_value(kind, limits, neighbours))
+        return values if is_reported else []
+
     def _value(
-        self, start: int, end: int, previous: Sample | None, inside: list[Sample], following: Sample | None
+        self, state: Aggregator, limits: tuple[int, int], inside: list[Sample], neighbours: _Neighbours
     ) -> float:
-        state, limits = self._kind(), self._clipped(start, end)
-        state.begin(*(limits[::-1] if self._query.is_reversed else limits), previous)
+        if self._runs_backwards:
+            limits = limits[::-1]
+            neighbours = neighbours[::-1]
+        previous, following = neighbours
+        state.begin(*limits, previous)
         for time, value in inside:
             state.add(time, value)
         if following is not None:
             state.end(following)
         return state.result()
 
+    def _empty_value(self, kind: type[Aggregator], limits: tuple[int, int], neighbours: _Neighbours) -> float:
+        early, late = neighbours
+        if kind is TimeWeighted and early and late:
+            return sum(height_at(time, early, late) for time in limits) / 2
+        previous = late if self._runs_backwards else early
+        if kind is Last and previous:
+            return previous[1]
+        return kind.of_nothing
+
     def _clipped(self, start: int, end: int) -> tuple[int, int]:
         return max(start, self._query.start), min(end, self._query.end)
 
-    def _gap(self, previous: Sample | None, following: Sample | None) -> Iterator[Sample]:
+    def _gap(self, previous: Sample | None, following: Sample | None) -> Iterator[tuple[int, list[float]]]:
         """The empty buckets between two samples, as far as they are wanted and in the range."""
         query, around, duration = self._query, self._buckets.around, self._buckets.duration
         if not query.wants_empty or previous is None or following is None or query.start > query.end:
@@ -119,26 +194,30 @@ class _Aggregation:
         first = around(query.start)[1] if early[0] < query.start else around(early[0])[1] + duration
         final = around(query.end)[1] if late[0] > query.end else around(late[0])[1] - duration
         ends = range(first, final + 1, duration)[:: -1 if query.is_reversed else 1][: query.count]
-        query.empty_count += len(ends)
+        query.empty_count += len(ends) * len(self._kinds)
         if query.empty_count > MOST_EMPTY_BUCKETS:
             raise _TOO_MANY
+        neighbours = self._neighbours(previous, following)
         for end in ends:
             start = max(end - duration, 0)
-            if self._kind is TimeWeighted:
-                yield start, sum(height_at(time, early, late) for time in self._clipped(start, end)) / 2
-            else:
-                yield start, previous[1] if self._kind is Last else self._kind.of_nothing
+            limits = self._clipped(start, end)
+            yield start, [self._empty_value(kind, limits, neighbours) for kind in self._kinds]
 
 
-def reduced(name: bytes, results: Iterable[Sequence[Sample]], query: Range) -> list[Sample]:
-    """One sample for each time in `results`, by the aggregator `name`. NaN counts as missing."""
+def reduced(name: bytes, results: Iterable[Sequence[Row]], query: Range) -> list[Row]:
+    """One sample for each time in `results`, by the aggregator `name`."""
+    kind = ALL_AGGREGATORS[name]
+    of_nothing = math.nan
+    if issubclass(kind, Count) and has(query.version, since.ZERO_COUNTS):
+        of_nothing = 0.0
     by_time = defaultdict(list)
-    for time, value in chain.from_iterable(results):
-        by_time[time].append(value)
-    samples = []
+    for row in chain.from_iterable(results):
+        by_time[row[0]].append(row[-1])
+    samples: list[Row] = []
     for time in sorted(by_time, reverse=query.is_reversed)[: query.count]:
-        state, values = AGGREGATORS[name](), [value for value in by_time[time] if not math.isnan(value)]
+        state = kind()
+        values = list(filter(kind.accepts, by_time[time]))
         for value in values:
             state.add(time, value)
-        samples.append((time, state.result() if values else math.nan))
+        samples.append((time, state.result() if values else of_nothing))
     return samples

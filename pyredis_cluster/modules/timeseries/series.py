@@ -9,6 +9,7 @@ number of chunks, each chunk
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy, deepcopy
@@ -18,7 +19,7 @@ from operator import add
 from typing import Final, Self
 
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleValue
-from pyredis_cluster.modules.timeseries.aggregators import AGGREGATORS, Aggregator, Buckets
+from pyredis_cluster.modules.timeseries.aggregators import ALL_AGGREGATORS, Aggregator, Buckets
 from pyredis_cluster.modules.timeseries.chunks import Chunk, CompressedChunk, Sample, require
 from pyredis_cluster.protocol.numbers import INT64_MAX
 
@@ -50,7 +51,10 @@ class Rule:
     def fields(self) -> Sequence[Field]:
         """The RDB data."""
         name, duration, alignment = self.buckets
-        number, start = list(AGGREGATORS).index(name) + 1, _NO_BUCKET if self.start is None else self.start
+        number, start = (
+            list(ALL_AGGREGATORS).index(name) + 1,
+            _NO_BUCKET if self.start is None else self.start,
+        )
         return self.destination, duration, alignment, number, start, *self.state.fields()
 
     @classmethod
@@ -58,10 +62,10 @@ class Rule:
         """The reverse of `fields`. Raises ValueError."""
         destination, duration, alignment = fields.string(), _time(fields), _time(fields)
         number, start = fields.number(), fields.number()
-        require(duration and 1 <= number <= len(AGGREGATORS), "a rule is invalid")
+        require(duration and 1 <= number <= len(ALL_AGGREGATORS), "a rule is invalid")
         require(start <= INT64_MAX or start == _NO_BUCKET, "a time is out of range")
-        buckets = Buckets(list(AGGREGATORS)[number - 1], duration, alignment)
-        state = AGGREGATORS[buckets.name].load(fields)
+        buckets = Buckets(list(ALL_AGGREGATORS)[number - 1], duration, alignment)
+        state = ALL_AGGREGATORS[buckets.name].load(fields)
         return cls(destination, buckets, None if start == _NO_BUCKET else start, state)
 
 
@@ -175,6 +179,14 @@ class Series(ModuleValue):
         """The first retained sample after `time`."""
         return next(self.between(time + 1, INT64_MAX), None)
 
+    def number_before(self, time: int) -> Sample | None:
+        """Like `before`, but skips NaN. O(skipped samples)."""
+        return _first_number(self.between(0, time - 1, is_reversed=True))
+
+    def number_after(self, time: int) -> Sample | None:
+        """Like `after`, but skips NaN. O(skipped samples)."""
+        return _first_number(self.between(time + 1, INT64_MAX))
+
     def _place_of(self, time: int) -> int:
         return bisect_right(self.chunks, time, lo=1, key=lambda chunk: chunk.times[0]) - 1
 
@@ -232,6 +244,10 @@ class Series(ModuleValue):
         series.chunks = filled or series.chunks
         series._chunk_bytes = _bytes_of(series.chunks)
         return series
+
+
+def _first_number(samples: Iterator[Sample]) -> Sample | None:
+    return next((sample for sample in samples if not math.isnan(sample[1])), None)
 
 
 def _bytes_of(chunks: Sequence[Chunk]) -> int:

@@ -1,6 +1,6 @@
 """Parses the options of the commands.
 
-The real module looks for each keyword among all words, even keys and labels, and skips unknown ones.
+The real module looks for each keyword among all words, even labels, and skips unknown ones.
 """
 
 from __future__ import annotations
@@ -10,26 +10,35 @@ import re
 from itertools import takewhile
 from typing import Any, Final
 
-from pyredis_cluster.modules.timeseries.aggregators import AGGREGATORS, Buckets
+from pyredis_cluster.execution.call import Call
+from pyredis_cluster.modules.timeseries import since
+from pyredis_cluster.modules.timeseries.aggregators import Buckets, aggregators_in
 from pyredis_cluster.modules.timeseries.catalog import Filter
 from pyredis_cluster.modules.timeseries.commands.declaring import arity_error, error
 from pyredis_cluster.modules.timeseries.ranges import Range
 from pyredis_cluster.modules.timeseries.series import CHUNK_SIZES, POLICIES, Labels
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer, integer_between, integer_or_none
+from pyredis_cluster.version import Version, has
 
 INVALID_TIME: Final = error("invalid timestamp")
+_INVALID_VALUE: Final = error("invalid value")
+BAD_AGGREGATION: Final = error("Couldn't parse AGGREGATION")
+_UNKNOWN_AGGREGATOR: Final = error("Unknown aggregation type")
 _BAD_FILTER: Final = error("failed parsing labels")
 _NUMBER: Final = re.compile(rb"-?(?:0(?!\d)|[1-9]\d*+)(?:\.\d++|(?!\.))(?:[eE][+-]?\d++|(?![eE]))")
 _MOST_TIMES: Final = 128
 
 
 class Words:
-    """The words of a request. Methods raise CommandError."""
+    """The words of a request whose keys end before `keys_end`. Methods raise CommandError."""
 
-    def __init__(self, argv: list[bytes]) -> None:
+    def __init__(self, call: Call, argv: list[bytes], keys_end: int = 2) -> None:
         self.argv = argv
+        self.version = call.server.version
         self._upper = list(map(bytes.upper, argv))
+        if has(self.version, since.REDIS_8):  # 1.12.2 takes a key named `count` for that keyword.
+            self._upper[:keys_end] = [b""] * keys_end
 
     def find(self, keyword: bytes, start: int = 1) -> int:
         """The first position of a keyword from `start` on, or 0."""
@@ -46,12 +55,22 @@ class Words:
         return integer(self.at(position, invalid), invalid)
 
 
-def sample_of(time: bytes, value: bytes, now_ms: int) -> tuple[int, float]:
-    """A sample. Its value begins with a number as in JSON; the rest is skipped."""
-    found = _NUMBER.match(value)
+def sample_of(call: Call, time: bytes, value: bytes) -> tuple[int, float]:
+    """A sample."""
+    number = _value_of(call, value)
+    return time_of(time, call.now_ms), number
+
+
+def _value_of(call: Call, word: bytes) -> float:
+    """NaN, or a number as in JSON. 1.12.2 skips what follows the number, so an AOF may have such a rest."""
+    found = _NUMBER.match(word)
+    if found is None and word.lower() == b"nan" and has(call.server.version, since.NAN):
+        return math.nan
     if found is None or math.isinf(number := float(found[0])):
-        raise error("invalid value")
-    return time_of(time, now_ms), number
+        raise _INVALID_VALUE
+    if found.end() < len(word) and has(call.server.version, since.REDIS_8) and not call.session.obeys:
+        raise _INVALID_VALUE
+    return number
 
 
 def time_of(word: bytes, now_ms: int) -> int:
@@ -121,25 +140,45 @@ def limits_of(start: bytes, end: bytes) -> tuple[int, int]:
     )
 
 
-def buckets_of(words: Words, position: int) -> Buckets:
-    """The aggregator and the duration after the keyword AGGREGATION at `position`."""
-    duration = words.integer(position + 2, error("Couldn't parse AGGREGATION"))
-    if (name := words.at(position + 1).lower()) not in AGGREGATORS:
-        raise error("Unknown aggregation type")
+def aggregators_of(word: bytes, version: Version) -> list[bytes]:
+    """The names in a word such as `min,max`."""
+    names = word.lower().split(b",")
+    if len(names) > 1 and not has(version, since.SEVERAL_AGGREGATORS):
+        raise _UNKNOWN_AGGREGATOR
+    if not aggregators_in(version).keys() >= set(names):
+        raise _UNKNOWN_AGGREGATOR
+    return names
+
+
+def _aggregation(words: Words, position: int) -> tuple[list[bytes], int]:
+    """The aggregators and the duration after the keyword AGGREGATION at `position`."""
+    duration = words.integer(position + 2, BAD_AGGREGATION)
+    names = aggregators_of(words.at(position + 1), words.version)
     if duration <= 0:
         raise error("bucketDuration must be greater than zero")
-    return Buckets(name, duration)
+    return names, duration
+
+
+def buckets_of(words: Words, position: int) -> Buckets:
+    """The buckets of a rule, which has one aggregator after the keyword AGGREGATION at `position`."""
+    names, duration = _aggregation(words, position)
+    if len(names) > 1:
+        raise _UNKNOWN_AGGREGATOR
+    return Buckets(names[0], duration)
 
 
 def range_of(words: Words, first: int) -> Range:
     """The range whose limits begin at position `first`."""
     limits = words.argv[first : first + 2]
-    query = Range(*limits_of(*limits), b"REV" in words.argv[0].upper(), bool(words.find(b"LATEST")))
+    query = Range(words.version, *limits_of(*limits))
+    query.is_reversed = b"REV" in words.argv[0].upper()
+    query.wants_latest = bool(words.find(b"LATEST"))
     query.count = _count(words)
     if position := words.find(b"AGGREGATION"):
-        query.buckets = buckets_of(words, position)
+        query.aggregators, duration = _aggregation(words, position)
+        query.buckets = Buckets(query.aggregators[0], duration)
         query.wants_empty = _wants_empty(words, position)
-        query.offset = _offset(words, position, query.buckets.duration)
+        query.offset = _offset(words, position, duration)
     if position := words.find(b"ALIGN"):
         _align(query, words.at(position + 1).lower(), limits)
     if position := words.find(b"FILTER_BY_VALUE"):

@@ -13,7 +13,7 @@ from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.modules.timeseries import TimeSeries
-from pyredis_cluster.modules.timeseries.chunks import Sample
+from pyredis_cluster.modules.timeseries.ranges import Row
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.modules.timeseries.settings import DUPLICATE_POLICY
 from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, wrong_arity
@@ -66,14 +66,25 @@ def default_policy(call: Call) -> bytes:
     return policy.encode()
 
 
-def sample_replies(call: Call, samples: Iterable[Sample]) -> list[Reply]:
-    """Samples as pairs. In RESP2 a value is a simple string."""
-    return list(samples) if call.resp >= 3 else [(time, Status(_text_of(value))) for time, value in samples]
+def sample_replies(call: Call, rows: Iterable[Row]) -> list[Reply]:
+    """Each time with its values."""
+    if call.resp >= 3:
+        return list(rows)
+    return [(time, *map(_status_of, values)) for time, *values in rows]
+
+
+def value_replies(call: Call, values: Iterable[float]) -> list[Reply]:
+    """Doubles, or in RESP2 simple strings."""
+    return list(values) if call.resp >= 3 else list(map(_status_of, values))
 
 
 def pairs_reply(call: Call, pairs: Iterable[tuple[bytes, Reply]]) -> Reply:
     """A map, or in RESP2 a list of pairs."""
     return dict(pairs) if call.resp >= 3 else list(pairs)
+
+
+def _status_of(value: float) -> Status:
+    return Status(_text_of(value))
 
 
 def _text_of(value: float) -> bytes:

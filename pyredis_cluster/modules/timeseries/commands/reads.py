@@ -17,7 +17,7 @@ from pyredis_cluster.modules.timeseries.commands.declaring import (
     pairs_reply,
     sample_replies,
 )
-from pyredis_cluster.modules.timeseries.ranges import Range
+from pyredis_cluster.modules.timeseries.ranges import Range, Row
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.reply import Reply, Status
@@ -29,18 +29,18 @@ def _latest(call: Call, series: Series) -> Sample | None:
     return compaction.open_bucket(call.server.keyspace.databases[0], series)
 
 
-def last_of(call: Call, series: Series, *, wants_latest: bool) -> list[Sample]:
+def last_of(call: Call, series: Series, *, wants_latest: bool) -> list[Row]:
     """The last sample of a series, if it has one."""
     sample = (_latest(call, series) if wants_latest else None) or series.last
     return [sample] if sample else []
 
 
-def last_reply(call: Call, samples: list[Sample]) -> Reply:
+def last_reply(call: Call, samples: list[Row]) -> Reply:
     """The reply for the result of `last_of`."""
     return sample_replies(call, samples)[0] if samples else []
 
 
-def samples_of(call: Call, series: Series, query: Range) -> list[Sample]:
+def samples_of(call: Call, series: Series, query: Range) -> list[Row]:
     """The result of a range."""
     return query.of(series, _latest(call, series) if query.wants_latest else None)
 
@@ -64,7 +64,7 @@ def ts_range(call: Call, argv: list[bytes]) -> Reply:
     [[ALIGN time] AGGREGATION aggregator duration [BUCKETTIMESTAMP -|~|+] [EMPTY]], and TS.REVRANGE
     """
     series = existing(call.db.read_any(argv[1]))
-    return sample_replies(call, samples_of(call, series, range_of(Words(argv), 2)))
+    return sample_replies(call, samples_of(call, series, range_of(Words(call, argv), 2)))
 
 
 @command("TS.INFO", READONLY, 2, 3)
@@ -94,7 +94,7 @@ def ts_info(call: Call, argv: list[bytes]) -> Reply:
         b"ignoreMaxTimeDiff": series.ignored_interval,
         b"ignoreMaxValDiff": series.ignored_change,
     }
-    if Words(argv).find(b"DEBUG"):
+    if Words(call, argv).find(b"DEBUG"):
         facts |= {b"keySelfName": series.key, b"Chunks": list(map(_described, series.chunks))}
     return {Status(name): fact for name, fact in facts.items()}
 

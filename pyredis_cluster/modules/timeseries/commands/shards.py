@@ -7,7 +7,9 @@ series that they have found. It asks again if keys or slots have moved meanwhile
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from itertools import chain, starmap
+from struct import Struct
 from typing import Final, NamedTuple, Protocol
 
 from pyredis_cluster.execution.call import Call
@@ -22,8 +24,9 @@ from pyredis_cluster.execution.waiting.shards import (
     primaries_of,
 )
 from pyredis_cluster.modules.timeseries import TimeSeries
-from pyredis_cluster.modules.timeseries.chunks import SAMPLE, Sample
+from pyredis_cluster.modules.timeseries.commands.arguments import Words
 from pyredis_cluster.modules.timeseries.commands.declaring import arity_error, command
+from pyredis_cluster.modules.timeseries.ranges import Row
 from pyredis_cluster.modules.timeseries.series import Labels
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
@@ -40,11 +43,14 @@ class Found(NamedTuple):
 
     key: bytes
     labels: Labels
-    samples: list[Sample]
+    samples: list[Row]
 
 
 class Query(Protocol):
     """A parsed request."""
+
+    width: int = 1
+    """The number of values in a row."""
 
     def part(self, call: Call) -> list[Found]:
         """The series of this shard."""
@@ -53,7 +59,7 @@ class Query(Protocol):
         """The reply for the series of all shards, which are in the order of their keys."""
 
 
-Parser = Callable[[list[bytes]], Query]
+Parser = Callable[[Words], Query]
 
 _PARSERS: Final[dict[bytes, tuple[Parser, int]]] = {}
 """With the least number of words. Filled at import."""
@@ -62,16 +68,22 @@ _PARSERS: Final[dict[bytes, tuple[Parser, int]]] = {}
 def on_shards(name: str, least: int, parse: Parser) -> None:
     """Declare a command whose requests have at least `least` words."""
     _PARSERS[name.encode()] = parse, least
-    command(name, READONLY, least, keys=None)(lambda call, argv: _run(call, argv, parse(argv)))
+    command(name, READONLY, least, keys=None)(partial(_run, parse))
 
 
-def _run(call: Call, argv: list[bytes], query: Query) -> Reply:
+def _run(parse: Parser, call: Call, argv: list[bytes]) -> Reply:
+    query = parse(Words(call, argv, keys_end=1))
     cluster = call.server.cluster
     if cluster is None or primaries_of(call) == [cluster.my_id]:
         return _merged(call, query, query.part(call))
     if call.session.deny_blocking:
         raise _CANNOT_BLOCK
     return coordinate(call, argv, _all_rounds(call, argv, query))
+
+
+def _layout(query: Query) -> Struct:
+    """A row on its way between nodes."""
+    return Struct(f"<q{query.width}d")
 
 
 def _merged(call: Call, query: Query, found: list[Found]) -> Reply:
@@ -91,7 +103,7 @@ def _all_rounds(call: Call, argv: list[bytes], query: Query) -> Rounds[Reply]:
         catalog.moves = {node: count for node, (_, count, _) in answers.items() if count}
         if catalog.moves == moves_before and sum(slots for slots, _, _ in answers.values()) == SLOT_COUNT:
             found = [
-                Found(key, tuple(map(tuple, labels)), list(SAMPLE.iter_unpack(data)))
+                Found(key, tuple(map(tuple, labels)), list(_layout(query).iter_unpack(data)))
                 for key, labels, data in chain.from_iterable(part for _, _, part in answers.values())
             ]
             return _merged(call, query, found)
@@ -111,6 +123,7 @@ def ts_shard(call: Call, argv: list[bytes]) -> Reply:
         raise arity_error(argv)
     if cluster.is_replica:
         return None
-    found = parse(argv[1:]).part(call)
-    part = [(key, labels, b"".join(starmap(SAMPLE.pack, samples))) for key, labels, samples in found]
+    query = parse(Words(call, argv[1:], keys_end=1))
+    found = query.part(call)
+    part = [(key, labels, b"".join(starmap(_layout(query).pack, samples))) for key, labels, samples in found]
     return cluster.slot_count, move_count(call), part

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any, Final
 
 from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
-from pyredis_cluster.modules.timeseries import TimeSeries, compaction
+from pyredis_cluster.modules.timeseries import TimeSeries, compaction, since
 from pyredis_cluster.modules.timeseries import settings as defaults
 from pyredis_cluster.modules.timeseries.aggregators import Buckets
 from pyredis_cluster.modules.timeseries.commands.arguments import (
@@ -28,10 +29,12 @@ from pyredis_cluster.modules.timeseries.commands.declaring import (
     error,
     existing,
 )
+from pyredis_cluster.modules.timeseries.commands.following import wake_readers
 from pyredis_cluster.modules.timeseries.series import Rule, Series
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import INT64_MAX, floating, integer_between
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 _NOT_A_SERIES: Final = error("the key is not a TSDB key")
 _BLOCKED: Final = error("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
@@ -60,7 +63,7 @@ def _new(call: Call, key: bytes, settings: dict[str, Any], *, is_compressed: boo
 
 
 def _create(call: Call, argv: list[bytes]) -> Series:
-    settings, is_compressed = settings_of(Words(argv))
+    settings, is_compressed = settings_of(Words(call, argv))
     if call.db.write_any(argv[1]) is not None:
         raise error("key already exists")
     setting = call.server.config.of_module
@@ -101,8 +104,10 @@ def ts_alter(call: Call, argv: list[bytes]) -> Reply:
 
     The encoding stays as it is.
     """
-    settings, _ = settings_of(Words(argv))
-    _configure(existing(call.db.write_any(argv[1])), settings)
+    settings, _ = settings_of(Words(call, argv))
+    series = existing(call.db.write_any(argv[1]))
+    _configure(series, settings)
+    wake_readers(call, series)
     call.db.changed(argv[1], NOTIFY_MODULE, b"ts.alter")
     return OK
 
@@ -124,33 +129,50 @@ def _add(call: Call, series: Series, time: int, value: float, policy: bytes | No
             compaction.appended(call.db, series, last, (time, value))
     elif time < series.retained_from:
         return error("Timestamp is older than retention")
+    elif policy in (b"min", b"max", b"sum") and _mixes_nan(call, series, time, value):
+        return error("Error at upsert, the policies MIN, MAX and SUM cannot combine NaN with a number")
     elif not series.insert(time, value, policy):
         return _BLOCKED
     elif series.rules:
         compaction.rewritten(call.db, series, time, time)
     call.keyspace.dirty += 1
+    wake_readers(call, series)
     return time
+
+
+def _mixes_nan(call: Call, series: Series, time: int, value: float) -> bool:
+    """Whether exactly one of `value` and the stored value at `time` is NaN."""
+    if not has(call.server.version, since.NAN):
+        return False
+    return any(math.isnan(old) != math.isnan(value) for _, old in series.between(time, time))
+
+
+def _announce(call: Call, key: bytes, reply: Reply) -> None:
+    """Publish the event of a sample. 1.12.2 does so even if it has refused the sample."""
+    if isinstance(reply, CommandError) and has(call.server.version, since.REDIS_8):
+        return
+    call.db.notify(key, NOTIFY_MODULE, b"ts.add")
 
 
 @command("TS.ADD", WRITE | DENYOOM, 4)
 def ts_add(call: Call, argv: list[bytes]) -> Reply:
     """TS.ADD key time|* value [ON_DUPLICATE policy] [options of TS.CREATE]
 
-    The time of the sample. As in the real module, a sample that is refused also has its event.
+    The time of the sample.
     """
-    time, value = sample_of(argv[2], argv[3], call.now_ms)
+    time, value = sample_of(call, argv[2], argv[3])
     series, policy = call.db.write_any(argv[1]), None
     if series is None:
         series = _create_with_rules(call, argv)
     elif type(series) is not Series:
         raise _NOT_A_SERIES
     elif len(argv) > 4:
-        policy = policy_of(Words(argv), b"ON_DUPLICATE")
+        policy = policy_of(Words(call, argv), b"ON_DUPLICATE")
     dirty = call.keyspace.dirty
     reply = _add(call, series, time, value, policy)
     if argv[2] == b"*" and call.keyspace.propagate is not None and call.keyspace.dirty != dirty:
         call.propagate(*argv[:2], b"%d" % time, *argv[3:])
-    call.db.notify(argv[1], NOTIFY_MODULE, b"ts.add")
+    _announce(call, argv[1], reply)
     return reply
 
 
@@ -166,7 +188,7 @@ def ts_madd(call: Call, argv: list[bytes]) -> Reply:
     stored = []
     for key, time, value in zip(argv[1::3], argv[2::3], argv[3::3], strict=True):
         try:
-            sample = sample_of(time, value, call.now_ms)
+            sample = sample_of(call, time, value)
         except CommandError as refusal:
             replies.append(refusal.drop_frames())
             continue
@@ -176,8 +198,8 @@ def ts_madd(call: Call, argv: list[bytes]) -> Reply:
             stored += [key, b"%d" % sample[0], value]
     if stored:
         call.propagate(argv[0], *stored)
-    for key in argv[1::3]:
-        call.db.notify(key, NOTIFY_MODULE, b"ts.add")
+    for key, reply in zip(argv[1::3], replies, strict=True):
+        _announce(call, key, reply)
     return call.with_errors(argv, replies)
 
 
@@ -188,9 +210,11 @@ def ts_incrby(call: Call, argv: list[bytes]) -> Reply:
 
     The time of the sample, whose value is that of the last one, changed by the amount.
     """
-    name, words, found = argv[0].lower(), Words(argv), call.db.write_any(argv[1])
+    name, words, found = argv[0].lower(), Words(call, argv), call.db.write_any(argv[1])
     last_time, last_value = (None if found is None else existing(found).last) or (0, 0.0)
     amount = floating(argv[2], error("invalid increase/decrease value"))
+    if math.isnan(last_value) and has(call.server.version, since.NAN):
+        raise error("cannot increment/decrement NaN value")
     position = words.find(b"TIMESTAMP", 3)
     time = time_of(words.at(position + 1, INVALID_TIME), call.now_ms) if position else call.now_ms
     if time < last_time:
@@ -218,6 +242,7 @@ def ts_del(call: Call, argv: list[bytes]) -> Reply:
     count = series.delete(start, end)
     if start <= end:
         compaction.rewritten(call.db, series, start, end)
+    wake_readers(call, series)
     call.db.changed(argv[1], NOTIFY_MODULE, b"ts.del")
     return count
 
@@ -225,7 +250,7 @@ def ts_del(call: Call, argv: list[bytes]) -> Reply:
 @command("TS.CREATERULE", WRITE | DENYOOM, 6, 7)
 def ts_createrule(call: Call, argv: list[bytes]) -> Reply:
     """TS.CREATERULE source destination AGGREGATION aggregator duration [alignment]"""
-    db, words = call.db, Words(argv)
+    db, words = call.db, Words(call, argv, keys_end=3)
     if not (position := words.find(b"AGGREGATION")):
         raise arity_error(argv)
     buckets = buckets_of(words, position)
