@@ -9,7 +9,7 @@ import redis
 
 from pyredis_cluster import Server
 from pyredis_cluster.keyspace.types.module_value import Fields
-from pyredis_cluster.modules.json.path_parser import parse_path
+from pyredis_cluster.modules.json.dialects import parse_path
 from pyredis_cluster.modules.json.text import compact
 from pyredis_cluster.modules.json.value import Document, Reader
 from tests.modules import test_json_properties as generated
@@ -159,7 +159,7 @@ def test_redis_8_has_the_module_and_its_acl_category():
 
 
 def test_other_modules_read_documents():
-    reader, document = Reader(), Document({"a": {"b": [1e-5]}})
+    reader, document = Reader((7, 4)), Document({"a": {"b": [1e-5]}})
     paths = [reader.path(text) for text in (b"$.a.b", b"a.b", b"$..b")]
     assert [path.select(reader.root_of(document)) for path in paths] == 3 * [[[1e-5]]]
     assert [path.is_single for path in paths] == [True, True, False]
@@ -178,7 +178,7 @@ def test_damaged_paths_and_values_raise_only_value_errors():
     accepted = 0
     for random in map(Random, range(1500)):
         with contextlib.suppress(ValueError):
-            path = parse_path(damaged(random, generated.path(random, is_written=False).encode()))
+            path = parse_path(damaged(random, generated.path(random, is_written=False).encode()), (7, 4))
             accepted += 1
             path.select(generated.node(random, 3))
         try:

@@ -1,6 +1,7 @@
 """JSON: documents as values, and paths into them.
 
 The facts come from the documentation and from the replies of the binary 2.8.3.
+`since.py` lists the changes of Redis 8.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ class Json(Module):
     def documents(self) -> Documents:
         from pyredis_cluster.modules.json.value import Reader
 
-        return Reader()
+        return Reader(self.config.version)
 
     def value_loaders(self) -> Mapping[type[ModuleValue], Callable[[Fields], ModuleValue]]:
         from pyredis_cluster.modules.json.value import Document

@@ -70,6 +70,17 @@ def power(base: float, exponent: float) -> float:
     return math.pow(base, exponent)
 
 
+def overflows(operation: Callable[[Any, Any], Any], left: float, right: float) -> bool:
+    """Whether `computed` would wrap around."""
+    if not (isinstance(left, int) and isinstance(right, int) and right <= INT64_MAX):
+        return False
+    if operation is not power:
+        return not INT64_MIN <= operation(left, right) <= INT64_MAX
+    if not 0 <= right < 1 << 32:
+        return True
+    return not INT64_MIN <= left ** min(right, 64) <= INT64_MAX
+
+
 def computed(operation: Callable[[Any, Any], Any], left: float, right: float) -> float | None:
     """The result of an operation, or None if it is not finite. Integers wrap around."""
     if isinstance(left, int) and isinstance(right, int) and right <= INT64_MAX:

@@ -17,50 +17,37 @@ operand     number | string | "true" | "false" | "null" | "@" steps | "$" steps
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from functools import lru_cache
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final, NoReturn
 
-from pyredis_cluster.modules.json import paths
+from pyredis_cluster.modules.json import paths, since
 from pyredis_cluster.modules.json.paths import Condition, Operand, Path, Step
 from pyredis_cluster.modules.json.text import parse
+from pyredis_cluster.version import Version, has
 
 MAX_NESTING: Final = 32
 """How many filters and parentheses may be nested."""
-_MAX_CACHED_BYTES: Final = 512
 
 _NAME: Final = r"[A-Za-z0-9_\-`~#$%^:;/+]+"
 _INTEGER: Final = r"-?(?:0|[1-9][0-9]{0,18})(?![0-9])"
-_STRING: Final = r""""(?:[^"\\]|\\["'\\])*+"|'(?:[^'\\]|\\["'\\])*+'"""
+STRING: Final = r""""(?:[^"\\]|\\["'\\])*+"|'(?:[^'\\]|\\["'\\])*+'"""
 _CONSTANT: Final = r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?|true|false|null"
 
 _IN_BRACKET: Final = "'<string>[,<string>,...]', '<number>', ['start:end:steps'], '*'"
-_OPERANDS: Final = "decimal, from_current, from_root, boolean_true, boolean_false, null"
+OPERANDS: Final = "decimal, from_current, from_root, boolean_true, boolean_false, null"
 
 
-def parse_path(given: bytes) -> Path:
-    """Parse a JSONPath or a legacy path. Raises ValueError."""
-    return _cached(given) if len(given) <= _MAX_CACHED_BYTES else _parsed(given)
-
-
-def _parsed(given: bytes) -> Path:
-    text = original = given.decode()
-    if text == ".":
-        text = "$"
-    elif text[:2] not in ("$", "$.", "$["):
-        text = "$." + text.removeprefix(".")
-    return Path(original, text, _Parser(text).path())
-
-
-_cached = lru_cache(maxsize=1024)(_parsed)
-
-
-class _Parser:
+class PathParser:
     """Each method consumes the part of the grammar that it is named after, or raises ValueError."""
 
-    def __init__(self, text: str) -> None:
+    _name = _first_name = _NAME
+    _dots = r"\.\.?"
+
+    def __init__(self, text: str, version: Version) -> None:
+        self._has_node_lists = has(version, since.NODE_LISTS)
         self._text = text
-        self._position = 1
+        self._position = 0
         self._nesting = 0
 
     def _accept(self, pattern: str) -> str:
@@ -81,16 +68,21 @@ class _Parser:
         where = f'Error occurred on position {len(before.encode())}, "{marked}"'
         raise ValueError(f"{where}, expected one of the following: {expected}.")
 
-    def path(self) -> list[Step]:
+    def path(self, given: str) -> Path:
+        """The whole text, which stands for the path `given` of a request."""
+        self._accept(r"\$")
         steps = self._steps()
+        self._end()
+        return Path(given, self._text, steps)
+
+    def _end(self) -> None:
         if self._position < len(self._text):
             self._fail("EOI, '..'")
-        return steps
 
     def _steps(self) -> list[Step]:
-        steps: list[Step] = [paths.Names([name])] if (name := self._accept(_NAME)) else []
+        steps: list[Step] = [paths.Names([name])] if (name := self._accept(self._first_name)) else []
         while True:
-            dots = self._accept(r"\.\.?")
+            dots = self._accept(self._dots)
             if dots == "..":
                 steps.append(paths.descendants)
             if self._accept(r"\["):
@@ -100,20 +92,20 @@ class _Parser:
             elif self._accept(r"\*"):
                 steps.append(paths.members)
             else:
-                steps.append(paths.Names([self._expect(_NAME, "<string>, '*'")]))
+                steps.append(paths.Names([self._expect(self._name, "<string>, '*'")]))
 
     def _bracket(self) -> Step:
         opening = self._position - 1
         step: Step
         if self._accept(r"\?"):
-            step = paths.Filter(self._any())
+            step = paths.Filter(self._any(), tests_scalars=not self._has_node_lists)
             self._expect(r"\]", "and, or")
             return step
         start = self._position
         if self._accept(r"\*"):
             step, others = paths.members, "'<string>[,<string>,...]', '<number>', ['start:end:steps']"
-        elif string := self._accept(_STRING):
-            step = paths.Names([_unquoted(each) for each in self._list(string, _STRING, "<string>")])
+        elif string := self._accept(STRING):
+            step = paths.Names([unquoted(each) for each in self._list(string, STRING, "<string>")])
             others = "'<number>', ['start:end:steps']"
         else:
             step, others = self._numbers(), "['start:end:steps']"
@@ -138,13 +130,17 @@ class _Parser:
         stride = self._expect("[1-9][0-9]{0,18}", "pos_number") if has_stride else ""
         return paths.Range(slice(*[int(each) if each else None for each in (first, end, stride)]))
 
-    def _any(self) -> Condition:
+    @contextmanager
+    def _nested(self) -> Iterator[None]:
         self._nesting += 1
         if self._nesting > MAX_NESTING:
             raise ValueError(f"ERR the path has more than {MAX_NESTING} nested filters and parentheses")
-        choices = self._joined(lambda: self._joined(self._test, "&&", all), r"\|\|", any)
+        yield
         self._nesting -= 1
-        return choices
+
+    def _any(self) -> Condition:
+        with self._nested():
+            return self._joined(lambda: self._joined(self._test, "&&", all), r"\|\|", any)
 
     def _joined(self, part: Callable[[], Condition], symbol: str, combine: Callable[..., bool]) -> Condition:
         parts = [part()]
@@ -161,20 +157,20 @@ class _Parser:
             return condition
         left = self._operand("single_filter")
         if not (symbol := self._accept("[<>=!]=|[<>]|=~")):
-            return lambda node, budget: paths.exists(left(node, budget), budget)
-        right = self._operand(_OPERANDS)
-        return lambda node, budget: paths.compares(symbol, left(node, budget), right(node, budget), budget)
+            exists = paths.any_exists if self._has_node_lists else paths.exists
+            return lambda node, budget: exists(left(node, budget), budget)
+        right = self._operand(OPERANDS)
+        compares = paths.any_compares if self._has_node_lists else paths.compares
+        return lambda node, budget: compares(symbol, left(node, budget), right(node, budget), budget)
 
     def _operand(self, expected: str) -> Operand:
         if origin := self._accept("[@$]"):
-            steps = self._steps()
-            return lambda node, budget: [
-                each for _, each in paths.follow(steps, node if origin == "@" else budget.root, budget)
-            ]
-        string = self._accept(_STRING)
-        constant = [_unquoted(string) if string else parse(self._expect(_CONSTANT, expected).encode())]
+            return paths.Query(self._steps(), is_from_root=origin == "$")
+        string = self._accept(STRING)
+        constant = [unquoted(string) if string else parse(self._expect(_CONSTANT, expected).encode())]
         return lambda node, budget: constant
 
 
-def _unquoted(string: str) -> str:
+def unquoted(string: str) -> str:
+    """The content of a string token."""
     return re.sub(r"\\(.)", r"\1", string[1:-1])

@@ -21,7 +21,7 @@ Step: TypeAlias = Callable[[Location, Node, Budget], list[Match]]
 Condition: TypeAlias = Callable[[Node, Budget], bool]
 """Gets a candidate of a filter."""
 Operand: TypeAlias = Callable[[Node, Budget], list[Node]]
-"""Like a condition, but returns nodes. It has a value only if that is exactly one."""
+"""Like a condition, but returns nodes. Before Redis 8.8, it has a value only if that is exactly one."""
 
 _ORDERINGS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
@@ -80,12 +80,15 @@ class Range:
 
 @dataclass(slots=True, frozen=True)
 class Filter:
-    """The step `[?condition]`. It tests the members of an array or object, and any other node itself."""
+    """The step `[?condition]`. It tests the members of a node, and with `tests_scalars` a scalar itself."""
 
     condition: Condition
+    tests_scalars: bool
 
     def __call__(self, location: Location, node: Node, budget: Budget) -> list[Match]:
-        candidates = members(location, node) if isinstance(node, (dict, list)) else [(location, node)]
+        candidates = members(location, node)
+        if self.tests_scalars and not isinstance(node, (dict, list)):
+            candidates = [(location, node)]
         return [match for match in candidates if self.condition(match[1], budget)]
 
 
@@ -111,7 +114,7 @@ def compares(symbol: str, left: list[Any], right: list[Any], budget: Budget) -> 
     elif symbol == "==" and isinstance(first, (dict, list)) and len(first) == len(second):
         budget.spend_on([first])
     if symbol == "=~":
-        return isinstance(first, str) and bool((pattern := _pattern(second)) and pattern.search(first))
+        return isinstance(first, str) and bool((pattern := regex(second)) and pattern.search(first))
     if symbol == "==":
         return bool(first == second) if are_numbers else are_equal(first, second)
     if first is None:
@@ -119,8 +122,21 @@ def compares(symbol: str, left: list[Any], right: list[Any], budget: Budget) -> 
     return not isinstance(first, (dict, list)) and bool(_ORDERINGS[symbol](first, second))
 
 
+def any_exists(operand: list[Node], budget: Budget) -> bool:
+    """Like `exists`, but the operand may have several nodes."""
+    return exists(operand[:1], budget)
+
+
+def any_compares(symbol: str, left: list[Node], right: list[Node], budget: Budget) -> bool:
+    """Like `compares`, for any pair of the operands' nodes."""
+    if not left or not right:
+        return compares(symbol, left, right, budget)
+    return any(compares(symbol, [first], [second], budget) for first in left for second in right)
+
+
 @lru_cache(maxsize=64)
-def _pattern(text: str) -> re.Pattern[str] | None:
+def regex(text: str) -> re.Pattern[str] | None:
+    """A compiled regular expression; None if it is invalid."""
     try:
         return re.compile(text)
     except (re.error, OverflowError, RecursionError, Warning):
@@ -141,6 +157,18 @@ def follow(steps: Sequence[Step], start: Node, budget: Budget) -> list[Match]:
         if not matches:
             break
     return matches
+
+
+@dataclass(slots=True, frozen=True)
+class Query:
+    """A path within a filter or an expression."""
+
+    steps: Sequence[Step]
+    is_from_root: bool
+
+    def __call__(self, node: Node, budget: Budget) -> list[Node]:
+        start = budget.root if self.is_from_root else node
+        return [each for _, each in follow(self.steps, start, budget)]
 
 
 class Path:
@@ -192,3 +220,21 @@ class Path:
                 return []
             node = node[name]
         return [node]
+
+
+class Projection(Path):
+    """An expression in place of a path. Its results are computed, so they have no locations."""
+
+    __slots__ = ("_compute",)
+
+    def __init__(self, text: str, compute: Callable[[Node, Budget], list[Node] | None]) -> None:
+        super().__init__(text, text, ())
+        self.is_single = False
+        self._compute = compute
+
+    def select(self, root: Node, budget: Budget | None = None) -> list[Node]:
+        budget = budget or Budget()
+        budget.enter(root)
+        nodes = list(self._compute(root, budget) or ())
+        budget.spend_on(nodes)
+        return nodes

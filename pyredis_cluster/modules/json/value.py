@@ -8,10 +8,11 @@ from typing import Any, Final, Self, cast
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleValue
 from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.modules.json.dialects import parse_path
 from pyredis_cluster.modules.json.nodes import copied, frame_size, size_of
-from pyredis_cluster.modules.json.path_parser import parse_path
-from pyredis_cluster.modules.json.paths import Location
+from pyredis_cluster.modules.json.paths import Location, Path
 from pyredis_cluster.modules.json.text import compact, parse
+from pyredis_cluster.version import Version
 
 _TEXT_VERSIONS: Final = (2, 3)
 """The versions of the RDB layout that hold the document as text. JSON 1 stored a tree."""
@@ -175,8 +176,13 @@ def _member_size(name: str, node: Node) -> int:
 class Reader:
     """Gives other modules access to documents: see `Documents`."""
 
-    path = staticmethod(parse_path)
     text_of = staticmethod(compact)
+
+    def __init__(self, version: Version) -> None:
+        self._version = version
+
+    def path(self, text: bytes) -> Path:
+        return parse_path(text, self._version)
 
     def holds(self, value: Value) -> bool:
         return type(value) is Document

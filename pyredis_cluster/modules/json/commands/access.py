@@ -10,15 +10,17 @@ from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.modules.json import since
 from pyredis_cluster.modules.json.budget import Budget
+from pyredis_cluster.modules.json.dialects import is_legacy_path, parse_path
 from pyredis_cluster.modules.json.nodes import TYPE_NAMES
-from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Location, Path
 from pyredis_cluster.modules.json.syntax import MAX_DEPTH
 from pyredis_cluster.modules.json.text import compact, depth_of, parse
 from pyredis_cluster.modules.json.value import Document
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer
+from pyredis_cluster.version import has
 
 _T = TypeVar("_T")
 _NO_EVENT = 0
@@ -49,25 +51,30 @@ def text_in(word: bytes) -> str:
         raise _NOT_UTF8 from None
 
 
-def path_in(argv: list[bytes], position: int = 2) -> Path:
+def path_in(call: Call, argv: list[bytes], position: int = 2, *, allows_projection: bool = False) -> Path:
     """The path at `position`, or the legacy root if the request is shorter."""
     word = argv[position] if position < len(argv) else b"."
     try:
-        return parse_path(word)
+        return parse_path(word, call.server.version, allows_projection=allows_projection)
     except ValueError as error:
         text_in(word)
         raise CommandError(str(error)) from None
 
 
-def is_legacy(argv: list[bytes], position: int = 2) -> bool:
+def is_legacy(call: Call, argv: list[bytes], position: int = 2) -> bool:
     """Whether `path_in` returns a legacy path. For a missing key, commands reply without parsing it."""
-    return position >= len(argv) or argv[position][:2] not in (b"$", b"$.", b"$[")
+    return position >= len(argv) or is_legacy_path(argv[position], call.server.version)
 
 
-def node_in(word: bytes) -> Node:
-    """An argument that is stored. The real module ignores what follows the first value."""
+def refuses(call: Call, release: str) -> bool:
+    """Whether a check that `release` added applies. What a primary or the AOF has run is never refused."""
+    return has(call.server.version, release) and not call.session.obeys
+
+
+def node_in(call: Call, word: bytes) -> Node:
+    """An argument that is stored. Older versions ignore what follows the first value."""
     try:
-        return parse(word, allows_rest=True)
+        return parse(word, allows_rest=not refuses(call, since.TRAILING_TEXT_REFUSED))
     except ValueError as error:
         text_in(word)
         raise CommandError(str(error)) from None
@@ -154,16 +161,19 @@ def update_each(
         times = Counter(location for location, _ in updated).values()
         budget.spend_bytes(added_bytes * sum(count * (count + 1) // 2 for count in times))
         budget.spend_on(node for _, node in updated if type(node) is str)
-    results: list[_T | None] = []
+    results: list[_T | None] = [None] * len(matches)
+    order = list(range(len(matches)))
+    if list in kinds and has(call.server.version, since.INNER_ARRAYS_FIRST):
+        order.sort(key=lambda place: len(matches[place][0]), reverse=True)
     is_changed = False
     try:
-        for location, selected in matches:
-            result = None
+        for place in order:
+            location, selected = matches[place]
             if type(selected) in kinds:
                 node, result = update(document, _current(document, location, kinds))
                 document.put(location, node)
                 is_changed |= result != [] or path.is_legacy
-            results.append(result)
+                results[place] = result
     except CommandError:
         if is_changed:  # The request would fail on a replica, too.
             call.propagate(b"JSON.SET", argv[1], b"$", compact(document.root))

@@ -70,8 +70,8 @@ def _insert(
         document.splice(array, slice(position, position), list(map(copied, nodes)))
         return array, len(array)
 
-    nodes = [node_in(word) for word in words]
-    document, path = existing(call, argv[1]), path_in(argv)
+    nodes = [node_in(call, word) for word in words]
+    document, path = existing(call, argv[1]), path_in(call, argv)
     matches = path.matches(document.root, budget_of(call))
     check_depth([location for location, node in matches if type(node) is list], nodes)
     return path, update_each(call, argv, path, [list], update, size_of(nodes) if len(matches) > 1 else 0)
@@ -96,12 +96,12 @@ def json_arrpop(call: Call, argv: list[bytes]) -> Reply:
     reply_format = b"STRINGS"
     if len(argv) > 3 and argv[2].upper() == b"FORMAT":
         reply_format, argv = format_in(call, argv[3], b"STRINGS"), argv[:2] + argv[4:]
-        if reply_format != b"STRINGS" and is_legacy(argv):
+        if reply_format != b"STRINGS" and is_legacy(call, argv):
             raise _NOT_FOR_LEGACY
     given = integer_or_none(argv[3]) if len(argv) > 3 else None
     index = -1 if given is None else given
     existing(call, argv[1])
-    path = path_in(argv)
+    path = path_in(call, argv)
     results = update_each(call, argv, path, [list], update)
     reply: Any = all_or_last(path, results, missing(path.text, _NOT_AN_ARRAY))
     return described(reply) if path.is_legacy else [described(each) for each in results]
@@ -122,7 +122,7 @@ def json_arrtrim(call: Call, argv: list[bytes]) -> Reply:
 
     start, stop = index_in(argv[3]), index_in(argv[4])
     existing(call, argv[1])
-    path = path_in(argv)
+    path = path_in(call, argv)
     return all_or_last(path, update_each(call, argv, path, [list], update), missing(path.text, _NOT_AN_ARRAY))
 
 
@@ -146,7 +146,7 @@ def json_arrindex(call: Call, argv: list[bytes]) -> Reply:
     start, stop = [*map(index_in, argv[4:]), 0, 0][:2]
     if (document := for_reading(call, argv[1])) is None:
         raise missing(text_in(argv[2]))
-    nodes = (path := path_in(argv)).select(document.root)
+    nodes = (path := path_in(call, argv)).select(document.root)
     if not path.is_legacy:
         return [position_in(node) if isinstance(node, list) else None for node in nodes]
     if not nodes:

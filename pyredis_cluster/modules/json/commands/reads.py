@@ -22,8 +22,8 @@ from pyredis_cluster.modules.json.commands.access import (
 )
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.commands.formats import expanded, flattened, format_in
+from pyredis_cluster.modules.json.dialects import parse_path
 from pyredis_cluster.modules.json.nodes import TYPE_NAMES, size_of
-from pyredis_cluster.modules.json.path_parser import parse_path
 from pyredis_cluster.modules.json.paths import Path
 from pyredis_cluster.modules.json.text import Layout, compact, laid_out, layout_bytes
 from pyredis_cluster.modules.json.value import Document
@@ -55,7 +55,7 @@ def json_get(call: Call, argv: list[bytes]) -> Reply:
             settings[option.decode().lower()] = text_in(argument).encode()
     if (document := for_reading(call, argv[1])) is None:
         return None
-    paths = _valid_paths(words) if len(words) > 1 else [path_in(words, 0)]
+    paths = _valid_paths(call, words) if len(words) > 1 else [path_in(call, words, 0, allows_projection=True)]
     budget = Budget() if len(paths) > 1 or settings else None
     if reply_format != b"STRING":
         found = [path.select(document.root, budget) for path in paths]
@@ -69,12 +69,12 @@ def json_get(call: Call, argv: list[bytes]) -> Reply:
     return laid_out(result, layout)
 
 
-def _valid_paths(words: list[bytes]) -> list[Path]:
+def _valid_paths(call: Call, words: list[bytes]) -> list[Path]:
     """Among several paths, the real module skips those that it cannot parse."""
     paths = []
     for word in words:
         with suppress(ValueError):
-            paths.append(parse_path(word))
+            paths.append(parse_path(word, call.server.version, allows_projection=True))
     return paths
 
 
@@ -116,7 +116,7 @@ def json_mget(call: Call, argv: list[bytes]) -> Reply:
             if (document := for_reading(call, key)) is None:
                 replies.append(None)
                 continue
-            path = path or path_in(argv, -1)
+            path = path or path_in(call, argv, -1, allows_projection=True)
             replies.append(compact(_selected(document, path, budget=budget)))
         except TooMuchWorkError:
             raise
@@ -133,7 +133,7 @@ def json_resp(call: Call, argv: list[bytes]) -> Reply:
     The matches as nested arrays that begin with `[` or `{`. Null if the key is missing.
     """
     document = for_reading(call, argv[1])
-    return None if document is None else _selected(document, path_in(argv), flattened)
+    return None if document is None else _selected(document, path_in(call, argv), flattened)
 
 
 @command("JSON.TYPE", READONLY, least=2)
@@ -145,9 +145,9 @@ def json_type(call: Call, argv: list[bytes]) -> Reply:
     reply: Reply = None
     if (document := for_reading(call, argv[1])) is not None:
         try:
-            reply = _selected(document, path_in(argv), lambda node: TYPE_NAMES[type(node)])
+            reply = _selected(document, path_in(call, argv), lambda node: TYPE_NAMES[type(node)])
         except CommandError as error:
-            if not is_legacy(argv) or isinstance(error, TooMuchWorkError):
+            if not is_legacy(call, argv) or isinstance(error, TooMuchWorkError):
                 raise
             error.drop_frames()
     return [reply] if call.resp == 3 else reply
@@ -159,7 +159,9 @@ def _measured(
     """For a JSONPath: the measure of each match, or null if it is of another kind."""
     if (document := for_reading(call, argv[1])) is None:
         raise no_key
-    return [measure(node) if type(node) is kind else None for node in path_in(argv).select(document.root)]
+    return [
+        measure(node) if type(node) is kind else None for node in path_in(call, argv).select(document.root)
+    ]
 
 
 @command("JSON.STRLEN", READONLY, least=2)
@@ -168,11 +170,11 @@ def json_strlen(call: Call, argv: list[bytes]) -> Reply:
 
     The lengths of strings in bytes. With a legacy path, null if the key is missing.
     """
-    if not is_legacy(argv):
+    if not is_legacy(call, argv):
         return _measured(call, argv, str, lambda node: len(node.encode()), NO_KEY)
     if (document := for_reading(call, argv[1])) is None:
         return None
-    if not isinstance(node := _selected(document, path_in(argv)), str):
+    if not isinstance(node := _selected(document, path_in(call, argv)), str):
         raise wrong_node("string", node)
     return len(node.encode())
 
@@ -183,11 +185,11 @@ def json_arrlen(call: Call, argv: list[bytes]) -> Reply:
 
     The lengths of arrays. With a legacy path, null if the key is missing.
     """
-    if not is_legacy(argv):
+    if not is_legacy(call, argv):
         return _measured(call, argv, list, len, NO_KEY)
     if (document := for_reading(call, argv[1])) is None:
         return None
-    nodes = (path := path_in(argv)).select(document.root)
+    nodes = (path := path_in(call, argv)).select(document.root)
     if not nodes or not isinstance(nodes[0], list):
         raise missing(path.given, "not an array" if nodes else "")
     return len(nodes[0])
@@ -197,7 +199,7 @@ def _first_of_legacy(call: Call, argv: list[bytes]) -> list[Node]:
     """The first match in a list, which is empty if the key or the path is missing, or the path is invalid."""
     document = for_reading(call, argv[1])
     try:
-        return [] if document is None else path_in(argv).select(document.root)[:1]
+        return [] if document is None else path_in(call, argv).select(document.root)[:1]
     except TooMuchWorkError:
         raise
     except CommandError as error:
@@ -211,7 +213,7 @@ def json_objlen(call: Call, argv: list[bytes]) -> Reply:
 
     The numbers of members of objects. With a legacy path, null if the key or the path is missing.
     """
-    if not is_legacy(argv):
+    if not is_legacy(call, argv):
         return _measured(call, argv, dict, len, missing(text_in(argv[2]), "not an object"))
     for node in _first_of_legacy(call, argv):
         if not isinstance(node, dict):
@@ -226,11 +228,11 @@ def json_objkeys(call: Call, argv: list[bytes]) -> Reply:
 
     The names of the members of objects. With a legacy path, null if the key or the path is missing.
     """
-    if not is_legacy(argv):
+    if not is_legacy(call, argv):
         return _measured(call, argv, dict, list, NO_KEY)
     for node in _first_of_legacy(call, argv):
         if not isinstance(node, dict):
-            raise missing(path_in(argv).text, "not an object")
+            raise missing(path_in(call, argv).text, "not an object")
         return list(node)
     return None
 
@@ -248,6 +250,6 @@ def json_debug(call: Call, argv: list[bytes]) -> Reply:
     if len(argv) < 3:
         raise wrong_arity("json.debug")
     if (document := for_reading(call, argv[2])) is None:
-        return 0 if is_legacy(argv, 3) else []
-    reply: Reply = _selected(document, path_in(argv, 3), size_of)
+        return 0 if is_legacy(call, argv, 3) else []
+    reply: Reply = _selected(document, path_in(call, argv, 3), size_of)
     return reply

@@ -7,20 +7,22 @@ from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
+from pyredis_cluster.modules.json import since
 from pyredis_cluster.modules.json.commands.access import (
     all_or_last,
     existing,
     missing,
     operand_in,
     path_in,
+    refuses,
     update_each,
 )
 from pyredis_cluster.modules.json.commands.declaring import command
 from pyredis_cluster.modules.json.nodes import NUMBERS
-from pyredis_cluster.modules.json.numbers import computed, power
+from pyredis_cluster.modules.json.numbers import computed, overflows, power
 from pyredis_cluster.modules.json.text import compact
 from pyredis_cluster.modules.json.value import Document
-from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
 _OPERATIONS: Final = {
@@ -29,6 +31,7 @@ _OPERATIONS: Final = {
     b"json.numpowby": power,
 }
 _BAD_NUMBER = CommandError("bad input number")
+_OVERFLOW = CommandError("ERR numeric overflow")
 _NOT_FINITE = CommandError("ERR result is not a number")
 
 
@@ -47,12 +50,17 @@ def compute(call: Call, argv: list[bytes]) -> Reply:
             operands.append(operand_in(argv[3]))
         if type(operand := operands[0]) not in NUMBERS:
             raise _BAD_NUMBER
-        if (result := computed(_OPERATIONS[argv[0].lower()], number, operand)) is None:
+        operation = _OPERATIONS[argv[0].lower()]
+        if refuses(call, since.OVERFLOW_REFUSED) and overflows(operation, number, operand):
+            raise _OVERFLOW
+        if (result := computed(operation, number, operand)) is None:
             raise _NOT_FINITE
         return result, result
 
+    if len(argv) > 4 and refuses(call, since.ONE_OPERAND):
+        raise wrong_arity(argv[0].lower().decode())
     existing(call, argv[1])
-    path = path_in(argv)
+    path = path_in(call, argv)
     results: list[Any] = update_each(call, argv, path, NUMBERS, update)
     if call.resp == 3:
         return results
@@ -73,7 +81,7 @@ def json_strappend(call: Call, argv: list[bytes]) -> Reply:
         return string + suffix, len((string + suffix).encode())
 
     existing(call, argv[1])
-    path = path_in(argv[:-1])
+    path = path_in(call, argv[:-1])
     lengths = update_each(call, argv, path, [str], update, len(argv[:4][-1]))
     return all_or_last(path, lengths, missing(path.text, "not a string"))
 
@@ -85,7 +93,7 @@ def json_toggle(call: Call, argv: list[bytes]) -> Reply:
     The new values as 1 and 0, or for a legacy path the last one as text.
     """
     existing(call, argv[1])
-    path = path_in(argv)
+    path = path_in(call, argv)
     results: list[Any] = update_each(call, argv, path, [bool], lambda _, value: (not value, not value))
     return (
         compact(all_or_last(path, results, missing(path.text, "not a bool"))) if path.is_legacy else results

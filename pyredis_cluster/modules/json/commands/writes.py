@@ -6,9 +6,11 @@ from contextlib import suppress
 from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
+from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.documents import Node
+from pyredis_cluster.modules.json import since
 from pyredis_cluster.modules.json.budget import Budget
 from pyredis_cluster.modules.json.commands.access import (
     budget_of,
@@ -17,15 +19,18 @@ from pyredis_cluster.modules.json.commands.access import (
     for_writing,
     node_in,
     path_in,
+    refuses,
     report,
     touch,
 )
 from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.float_arrays import FLOAT_TYPES, FloatType, with_float_type
 from pyredis_cluster.modules.json.nodes import NUMBERS, copied, size_of
 from pyredis_cluster.modules.json.paths import Location, Names, Path, follow
 from pyredis_cluster.modules.json.value import REMOVED, Document
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 _ROOTS: Final = (b"$", b".")
 
@@ -38,18 +43,22 @@ _WRONG_FORMAT = CommandError("ERR wrong format")
 
 @command("JSON.SET", WRITE | DENYOOM, least=4)
 def json_set(call: Call, argv: list[bytes]) -> Reply:
-    """JSON.SET key path value [NX | XX]
+    """JSON.SET key path value [NX | XX] [FPHA FP16 | BF16 | FP32 | FP64]
 
     OK, or null if the condition does not hold or the parent of a new member is missing.
     """
     key = argv[1]
-    condition = _condition_in(argv, b"NX", b"XX") if len(argv) > 4 else b""
-    document, node = for_writing(call, key), node_in(argv[3])
+    condition, float_type = b"", None
+    if len(argv) > 4:
+        condition, float_type = _options_in(argv, b"NX", b"XX", has_fpha=has(call.server.version, since.FPHA))
+    document, node = for_writing(call, key), node_in(call, argv[3])
+    if float_type is not None:
+        node = with_float_type(node, argv[3], float_type)
     if document is None and condition == b"XX":
         return None
     if document is None:
         _create(call, argv, node)
-    elif (path := path_in(argv)).steps:
+    elif (path := path_in(call, argv)).steps:
         if not _store(document, _checked_targets(call, document, path, node, condition), node):
             return None
     elif condition == b"NX":
@@ -60,19 +69,26 @@ def json_set(call: Call, argv: list[bytes]) -> Reply:
     return OK
 
 
-def _condition_in(argv: list[bytes], *conditions: bytes) -> bytes:
-    """Parse the options after the value. Returns the one of `conditions` that is among them, if any."""
+def _options_in(
+    argv: list[bytes], *conditions: bytes, has_fpha: bool = False
+) -> tuple[bytes, FloatType | None]:
+    """Parse the options after the value. Returns the one of `conditions` among them, and the type of FPHA."""
     condition, options = b"", map(bytes.upper, argv[4:])
+    float_type = None
+    with_argument = (b"FORMAT", b"FPHA") if has_fpha else (b"FORMAT",)
     for option in options:
         if option in conditions and not condition:
             condition = option
-        elif option != b"FORMAT":
+        elif option not in with_argument:
             raise SYNTAX_ERROR
         elif (name := next(options, None)) is None:
             raise wrong_arity(argv[0].lower().decode())
+        elif option == b"FPHA":
+            if (float_type := FLOAT_TYPES.get(name)) is None:
+                raise CommandError("ERR invalid FPHA type")
         elif name not in (b"JSON", b"STRING"):
             raise _NO_BSON if name == b"BSON" else _WRONG_FORMAT
-    return condition
+    return condition, float_type
 
 
 def _create(call: Call, argv: list[bytes], node: Node) -> None:
@@ -142,10 +158,10 @@ def json_mset(call: Call, argv: list[bytes]) -> Reply:
         key = argv[start]
         locations: list[Location] = [()]
         if (document := for_writing(call, key)) is not None:
-            locations = _targets(document, path_in(argv, start + 1), budget)
+            locations = _targets(document, path_in(call, argv, start + 1), budget)
         elif argv[start + 1] not in _ROOTS:
             raise _NOT_AT_ROOT
-        node = node_in(argv[start + 2])
+        node = node_in(call, argv[start + 2])
         _check_copies(locations, node, budget)
         is_new = document is None or not all(map(document.has, locations))
         changes.append((key, locations, node, is_new))
@@ -166,11 +182,11 @@ def json_merge(call: Call, argv: list[bytes]) -> Reply:
     OK, or null if the parent of a new member is missing. A null in an object of `value` deletes a member.
     """
     key = argv[1]
-    _condition_in(argv)
-    document, node = for_writing(call, key), node_in(argv[3])
+    _options_in(argv)
+    document, node = for_writing(call, key), node_in(call, argv[3])
     if document is None:
         _create(call, argv, node)
-    elif not _store(document, _checked_targets(call, document, path_in(argv), node), node, merges=True):
+    elif not _store(document, _checked_targets(call, document, path_in(call, argv), node), node, merges=True):
         return None
     report(call, key, b"json.merge")
     return OK
@@ -182,11 +198,14 @@ def json_del(call: Call, argv: list[bytes]) -> Reply:
     """JSON.DEL key [path]
 
     The number of deleted nodes, without those inside another deleted node. Deleting the root deletes the key.
+    In Redis 8, so does deleting its last member.
     """
     key = argv[1]
     if (document := for_writing(call, key)) is None:
         return 0
-    found = dict.fromkeys(location for location, _ in path_in(argv).matches(document.root, budget_of(call)))
+    found = dict.fromkeys(
+        location for location, _ in path_in(call, argv).matches(document.root, budget_of(call))
+    )
     outermost = [each for each in found if not any(each[:length] in found for length in range(len(each)))]
     by_parent: dict[Location, list[Any]] = {}
     for location in filter(None, outermost):
@@ -199,9 +218,17 @@ def json_del(call: Call, argv: list[bytes]) -> Reply:
                 document.splice(parent, slice(index, index + 1))
     if () in found:
         call.db.discard(key)
+    elif found and not document.root and _deletes_empty_root(call):
+        call.db.discard(key)
+        call.propagate(argv[0], key, b"$")
     if outermost:
         report(call, key, b"json.del")
     return len(outermost)
+
+
+def _deletes_empty_root(call: Call) -> bool:
+    """The AOF of a server that kept the key may go on to write to it. Our own AOF names the root instead."""
+    return has(call.server.version, since.EMPTY_ROOT_DELETED) and not call.server.gate & GATE_LOADING
 
 
 @command("JSON.CLEAR", WRITE, least=2)
@@ -210,8 +237,10 @@ def json_clear(call: Call, argv: list[bytes]) -> Reply:
 
     Empties arrays and objects, and sets numbers to 0. Replies with the number of nodes that have changed.
     """
+    if len(argv) > 3 and refuses(call, since.ONE_PATH_TO_CLEAR):
+        raise wrong_arity("json.clear")
     document, count = existing(call, argv[1]), 0
-    matches = path_in(argv).matches(document.root, budget_of(call))
+    matches = path_in(call, argv).matches(document.root, budget_of(call))
     for location in [at for at, node in matches if node and type(node) in (dict, list, *NUMBERS)]:
         with suppress(LookupError):  # An ancestor was cleared before.
             node = document.at(location)
