@@ -21,6 +21,7 @@ from pyredis_cluster.modules.probabilistic.types.sketch import MAX_COUNTER, TooL
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 _NO_KEY = CommandError("CMS: key does not exist")
 _NOT_A_NUMBER = CommandError("CMS: Cannot parse number")
@@ -77,7 +78,10 @@ def cms_incrby(call: Call, argv: list[bytes]) -> Reply:
     if min(increments) < 0:
         raise CommandError("CMS: Number cannot be negative")
     counts = list(map(sketch.add, argv[2::2], increments))
-    call.keyspace.dirty += 1  # Not `changed`: in the real module, WATCH does not notice this command.
+    if has(call.server.version, "8.0.0"):
+        changed(call, argv[1])
+    else:
+        call.keyspace.dirty += 1  # In 2.8.2, WATCH does not notice this command.
     return call.with_errors(argv, [_OVERFLOW if count == MAX_COUNTER else count for count in counts])
 
 

@@ -21,6 +21,7 @@ from pyredis_cluster.modules.probabilistic.types.t_digest import MAX_WEIGHT, TDi
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 _COMPRESSION: Final = 100
 _RANK_IF_EMPTY: Final = -2
@@ -140,6 +141,8 @@ def tdigest_quantile(call: Call, argv: list[bytes]) -> Reply:
     digest, fractions = _read(call, argv[1]), _floats(argv[2:], "quantile")
     if not all(0 <= fraction <= 1 for fraction in fractions):
         raise _error("quantile should be in [0,1]")
+    if digest.weight == 1 and has(call.server.version, "8.10.0"):
+        return [digest.min for _ in fractions]
     return [digest.quantile(fraction) for fraction in fractions]
 
 

@@ -22,6 +22,7 @@ from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import floating, integer_or_none
 from pyredis_cluster.protocol.reply import FALSE, TRUE, Reply
+from pyredis_cluster.version import has
 
 _DEFAULT_SHAPE: Final = (b"8", b"7", b"0.9")
 _MAX_INCREMENT: Final = 100_000
@@ -56,8 +57,10 @@ def topk_reserve(call: Call, argv: list[bytes]) -> Reply:
     return create(call, key, top)
 
 
-def _shown(item: bytes | None) -> bytes | None:
-    """The real module replies with C strings, which end at the first zero."""
+def _shown(call: Call, item: bytes | None) -> bytes | None:
+    """2.8.2 replies with C strings, which end at the first zero."""
+    if has(call.server.version, "8.0.0"):
+        return item
     return item and item.partition(b"\0")[0]
 
 
@@ -69,7 +72,7 @@ def _add_all(call: Call, argv: list[bytes], pairs: Iterable[tuple[bytes, int | N
         if increment is None or not 0 <= increment <= _MAX_INCREMENT:
             replies.append(_BAD_INCREMENT)
             break
-        replies.append(_shown(top.add(item, increment)))
+        replies.append(_shown(call, top.add(item, increment)))
     changed(call, argv[1])
     return call.with_errors(argv, replies)
 
@@ -112,8 +115,8 @@ def topk_list(call: Call, argv: list[bytes]) -> Reply:
         raise CommandError("WITHCOUNT keyword expected")
     leaders = existing(call.db.read(argv[1], TopK), _NO_KEY).leaders()
     if len(argv) == 2:
-        return [_shown(each.item) for each in leaders]
-    return [part for each in leaders for part in (_shown(each.item), each.score)]
+        return [_shown(call, each.item) for each in leaders]
+    return [part for each in leaders for part in (_shown(call, each.item), each.score)]
 
 
 @command("TOPK.INFO", READONLY, 2, 2)
