@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 
 _M = TypeVar("_M", bound="Module")
 
+CategoryTable = Mapping[Category, str]
+"""For each combination of ACL categories: the upper-case names of its commands, separated by whitespace."""
+
 
 class Auxiliary(NamedTuple):
     """State of a module in RDB data. It is written before the keys, whichever place it is marked for."""
@@ -146,15 +149,24 @@ class ModuleCommands(Additions):
         super()._store(replace(command, flags=flags, docs=docs, module_categories=self._categories))
 
 
+def general_categories(table: CategoryTable, name: str, flags: CommandFlag) -> Category:
+    """The ACL categories of a module's command. One that `table` lacks is only in @read or @write."""
+    for categories, names in table.items():
+        if name.upper() in names.split():
+            return categories
+    return Category.READ if CommandFlag.READONLY in flags else Category.WRITE
+
+
 class BareCommands(Additions):
     """Declares commands as many real modules do: without arity, and with keys that are read and written.
 
     They have ACL categories only from the version on that has the module built in.
     """
 
-    def __init__(self, module: type[Module]) -> None:
+    def __init__(self, module: type[Module], categories: CategoryTable) -> None:
         super().__init__("module")
         self._module = module
+        self._categories = categories
 
     def add(
         self, name: str, handler: Handler, flags: CommandFlag, keys: KeyRange | None, category: bytes
@@ -174,7 +186,7 @@ class BareCommands(Additions):
                 docs=Docs(module=self._module.name),
             )
         )
-        general = Category.READ if CommandFlag.READONLY in flags else Category.WRITE
+        general = general_categories(self._categories, name, flags)
         self.since(self._module.since, name.upper(), categories=general, module_categories=(category,))
 
 

@@ -35,7 +35,7 @@ def test_which_modules_are_on(options, expected):
     with Server(**options) as server:
         assert names(server) == expected
         client = server.client(protocol=2)
-        assert ("ft.search" in client.command()) == ("search" in expected)
+        assert ("FT.SEARCH" in client.command()) == ("search" in expected)
         assert {each["name"] for each in client.info("modules").get("modules", [])} == expected
 
 

@@ -45,7 +45,7 @@ class Breach(NamedTuple):
 
 def full_name(entry: Entry, argv: Request) -> str:
     """A name such as `client|kill`, even before Redis 7.0, where a subcommand has the name of its command."""
-    name = entry.command.name
+    name = entry.command.name.lower()
     if name in _CONTAINERS and len(argv) > 1 and not entry.subcommands:
         return f"{name}|{argv[1].decode('latin-1').lower()}"
     return name

@@ -13,6 +13,7 @@ from pyredis_cluster.execution.declarations.command import (
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.modules.probabilistic import Probabilistic
+from pyredis_cluster.modules.probabilistic.commands.categories import CATEGORIES
 from pyredis_cluster.modules.probabilistic.types.sketch import Sketch
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.numbers import integer_between
@@ -20,9 +21,9 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 
 _S = TypeVar("_S", bound=Sketch)
 
-commands = BareCommands(Probabilistic)
+commands = BareCommands(Probabilistic, CATEGORIES)
 
-_CATEGORIES: Final = {"bf": "bloom", "cf": "cuckoo"}
+_OWN_CATEGORIES: Final = {"bf": "bloom", "cf": "cuckoo"}
 """The ACL categories of Redis 8 that differ from the prefix of their commands."""
 
 
@@ -37,7 +38,7 @@ def command(name: str, flags: CommandFlag, least: int, most: int = 1 << 63) -> C
                 return handler(call, argv)
             raise arity_error(argv)
 
-        commands.add(name, checked, flags, KeyRange(1), _CATEGORIES.get(prefix, prefix).encode())
+        commands.add(name, checked, flags, KeyRange(1), _OWN_CATEGORIES.get(prefix, prefix).encode())
         return handler
 
     return declare

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.execution.call import Call
@@ -21,9 +21,11 @@ from pyredis_cluster.execution.declarations.command import (
     NONE,
     READONLY,
     WRITE,
+    Category,
+    Command,
     CommandFlag,
 )
-from pyredis_cluster.execution.modules import ModuleCommands
+from pyredis_cluster.execution.modules import ModuleCommands, general_categories
 from pyredis_cluster.execution.waiting.shards import (
     MOST_ATTEMPTS,
     UNSETTLED,
@@ -35,12 +37,25 @@ from pyredis_cluster.execution.waiting.shards import (
 )
 from pyredis_cluster.modules.search import Search, portable
 from pyredis_cluster.modules.search.catalog import Catalog
+from pyredis_cluster.modules.search.commands.categories import CATEGORIES
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.version import version
 
-commands = ModuleCommands(Search.name, categories=(b"search",))
+
+class _SearchCommands(ModuleCommands):
+    """Declares commands with upper-case names, and with ACL categories only as Redis 8."""
+
+    def _store(self, command: Command) -> None:
+        super()._store(replace(command, name=command.name.upper(), categories=Category(0)))
+        since = max(Search.since, command.since, key=version)
+        general = general_categories(CATEGORIES, command.name, command.flags)
+        self.since(since, command.name, categories=general, module_categories=(b"search",))
+
+
+commands = _SearchCommands(Search.name)
 
 PartOf = Callable[[Call, list[bytes]], Any]
 Merge = Callable[[Call, list[bytes], list[Any]], Reply]

@@ -13,13 +13,14 @@ from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.modules.timeseries import TimeSeries
+from pyredis_cluster.modules.timeseries.commands.categories import CATEGORIES
 from pyredis_cluster.modules.timeseries.ranges import Row
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.modules.timeseries.settings import DUPLICATE_POLICY
 from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import Reply, Status
 
-commands = BareCommands(TimeSeries)
+commands = BareCommands(TimeSeries, CATEGORIES)
 
 _FIRST_KEY: Final = KeyRange(1)
 
