@@ -73,7 +73,7 @@ class Date(NamedTuple):
 
     @property
     def midnight(self) -> int:
-        """The start of the day. As for the real module, every fourth year is a leap year, 2100 too."""
+        """The start of the day. As for Search 2.10.5, every fourth year is a leap year, 2100 too."""
         return ((self.year - 1970) * 365 + (self.year - 1969) // 4 + self.day_of_year) * _DAY_S
 
 

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from pyredis_cluster.modules.search.pipeline.budget import Budget
-from pyredis_cluster.modules.search.pipeline.functions import FUNCTIONS
+from pyredis_cluster.modules.search.pipeline.functions import FUNCTIONS, FUNCTIONS_OF_8
 from pyredis_cluster.modules.search.pipeline.values import (
     Row,
     Value,
@@ -94,14 +94,19 @@ class _Token(NamedTuple):
     offset: int
 
 
-def parse_expression(text: bytes, is_redis_8: bool, budget: Budget | None = None) -> Expression:
-    """Parse an expression, whose functions count their arguments in `budget`. Raises CommandError."""
-    parser = _Parser(text, _STRENGTHS_OF_8 if is_redis_8 else _STRENGTHS, budget)
+def parse_expression(
+    text: bytes, is_redis_8: bool, budget: Budget | None = None, *, may_copy: bool = False
+) -> Expression:
+    """Parse an expression, whose functions count their arguments in `budget`. Raises CommandError.
+
+    With `may_copy`, an expression that is only a property yields all values of a JSON path, not the first.
+    """
+    parser = _Parser(text, is_redis_8, budget, may_copy)
     return Expression(parser.whole(), tuple(dict.fromkeys(parser.properties)))
 
 
 class _Parser:
-    def __init__(self, text: bytes, strengths: dict[bytes, int], budget: Budget | None) -> None:
+    def __init__(self, text: bytes, is_redis_8: bool, budget: Budget | None, may_copy: bool) -> None:
         self._counted = budget.counted if budget else lambda value: value
         self._tokens = [
             _Token(str(each.lastgroup), each[str(each.lastgroup)], each.start())
@@ -109,7 +114,10 @@ class _Parser:
         ]
         if len(self._tokens) > MAX_TOKENS:
             raise CommandError(f"The expression is too long: it has more than {MAX_TOKENS} parts")
-        self._strengths = strengths
+        self._is_redis_8 = is_redis_8
+        self._is_copy = may_copy and len(self._tokens) == 1
+        self._strengths = _STRENGTHS_OF_8 if is_redis_8 else _STRENGTHS
+        self._functions = FUNCTIONS_OF_8 if is_redis_8 else FUNCTIONS
         self._at = 0
         self._depth = 0
         self.properties: list[bytes] = []
@@ -164,6 +172,8 @@ class _Parser:
         self._at += 1
         if kind == "property":
             self.properties.append(name := unescaped(text))
+            if self._is_redis_8 and not self._is_copy:
+                return lambda row: plain(_property(row, name))
             return lambda row: _property(row, name)
         if kind == "symbol" and self._accept(b"("):
             return self._call(text)
@@ -181,12 +191,12 @@ class _Parser:
         match name.lower(), arguments:
             case b"exists", [argument]:
                 return lambda row: float(_exists(argument, row))
-            case b"case", [condition, chosen, otherwise] if self._strengths is _STRENGTHS_OF_8:
+            case b"case", [condition, chosen, otherwise] if self._is_redis_8:
                 return lambda row: chosen(row) if is_true(condition(row)) else otherwise(row)
             case b"matched_terms", [] | [_]:
                 self.properties.append(MATCHED_TERMS)
                 return lambda row: _matched_terms(row, arguments)
-        function = FUNCTIONS.get(name.lower())
+        function = self._functions.get(name.lower())
         if function is None:
             raise CommandError(b"Unknown function name '%b'" % name)
         if not function.fewest <= len(arguments) <= function.most:

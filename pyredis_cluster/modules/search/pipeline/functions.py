@@ -194,3 +194,9 @@ FUNCTIONS: Final = {
     b"geodistance": Function(_geo_distance, 2, 4),
 }
 """By name. `exists`, `case` and `matched_terms` need more than values, and are in `expressions.py`."""
+FUNCTIONS_OF_8: Final = FUNCTIONS | {
+    b"hour": _of_date(lambda date: date.seconds // 3600 * 3600),
+    b"day": _of_date(lambda date: date.seconds // 86400 * 86400),
+    b"month": _of_date(lambda date: (date.seconds // 86400 - date.moment.day + 1) * 86400),
+}
+"""Without the wrong leap years of `Date.midnight`."""

@@ -52,7 +52,7 @@ _OTHERS: Final = (
 )
 
 
-def parse_reducer(name: bytes, words: Sequence[bytes]) -> Reducer:
+def parse_reducer(name: bytes, words: Sequence[bytes], is_redis_8: bool) -> Reducer:
     """The reducer with this name and these arguments. Raises CommandError."""
     function, rest = name.upper(), Arguments(words)
     if function == b"COUNT":
@@ -65,9 +65,9 @@ def parse_reducer(name: bytes, words: Sequence[bytes]) -> Reducer:
         raise CommandError(b"Missing arguments for " + name)
     source = rest.take(name).removeprefix(b"@")
     reducer = (
-        _first_value(source, rest)
+        _first_value(source, rest, is_redis_8)
         if function == b"FIRST_VALUE"
-        else Reducer(_of_one(function, source, rest), (source,))
+        else Reducer(_of_one(function, source, rest, is_redis_8), (source,))
     )
     if rest:
         raise CommandError(
@@ -76,13 +76,13 @@ def parse_reducer(name: bytes, words: Sequence[bytes]) -> Reducer:
     return reducer
 
 
-def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
+def _of_one(function: bytes, source: bytes, rest: Arguments, is_redis_8: bool) -> Reduce:
     if function in _OF_NUMBERS:
         return lambda rows, _: _OF_NUMBERS[function](_numbers(rows, source))
     if function == b"AVG":  # As in the real module, a row without a number counts as 0.
         return lambda rows, _: sum(_numbers(rows, source)) / len(rows)
     if function == b"TOLIST":
-        return lambda rows, _: _distinct(rows, source)
+        return lambda rows, _: _distinct(rows, source, is_redis_8)
     if function == b"QUANTILE":
         share = rest.number(function)
         if not 0 <= share <= 1:
@@ -95,18 +95,24 @@ def _of_one(function: bytes, source: bytes, rest: Arguments) -> Reduce:
         if size > _LARGEST_SAMPLE:
             raise CommandError("Sample size too large")
         return lambda rows, random: _sample(_values(rows, source), size, random)
-    return lambda rows, _: float(sum(value is not None for value in _distinct(rows, source)))
+    return lambda rows, _: float(sum(value is not None for value in _distinct(rows, source, is_redis_8)))
 
 
-def _first_value(source: bytes, rest: Arguments) -> Reducer:
+def _first_value(source: bytes, rest: Arguments, is_redis_8: bool) -> Reducer:
     if not rest.accept(b"BY"):
         return Reducer(lambda rows, _: rows[0].get(source), (source,))
     by = rest.take(b"FIRST_VALUE").removeprefix(b"@")
     sign = -1 if rest.keyword((b"ASC", b"DESC")) == b"DESC" else 1
 
     def reduce(rows: Sequence[Row], _: Random) -> Value:
-        """Null in `by` is the least value, but the real module takes a chosen one for the greatest."""
-        first, *others = [row for row in rows if source in row] or [{}]
+        """Null in `by` is the least value, but Search 2.10.5 takes a chosen one for the greatest.
+
+        As Redis 8, such rows come last, as with SORTBY.
+        """
+        rows = [row for row in rows if source in row]
+        if is_redis_8:
+            rows = [row for row in rows if row.get(by) is not None] or rows
+        first, *others = rows or [{}]
         value, best = first.get(source), first.get(by)
         for row in others:
             if (-sign if best is None else sign) * compare(row.get(by), best, is_strict=False) < 0:
@@ -124,10 +130,10 @@ def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
     return [number for number in map(number_of, _values(rows, source)) if number is not None]
 
 
-def _distinct(rows: Sequence[Row], source: bytes) -> list[Value]:
+def _distinct(rows: Sequence[Row], source: bytes, is_redis_8: bool) -> list[Value]:
     distinct: dict[object, Value] = {}
     for value in _values(rows, source):
-        distinct.setdefault(identity_of(value), value)
+        distinct.setdefault(identity_of(value, is_redis_8), value)
     return list(distinct.values())
 
 

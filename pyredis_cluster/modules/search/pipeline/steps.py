@@ -53,6 +53,7 @@ class Group:
 
     keys: list[bytes]
     reducers: dict[bytes, Reducer] = field(default_factory=dict)
+    is_redis_8: bool = False
 
 
 @dataclass(slots=True)
@@ -122,7 +123,7 @@ class Run:
                 raise CommandError(f"GROUPBY is limited to {MAX_GROUPS} groups")
             self._budget.spend((count - 1) * ELEMENT_BYTES * (len(step.keys) + len(step.reducers)))
             for values in product(*choices):
-                groups.setdefault(identity_of(list(values)), (values, []))[1].append(row)
+                groups.setdefault(identity_of(list(values), step.is_redis_8), (values, []))[1].append(row)
         return [
             dict(zip(step.keys, values, strict=True))
             | {

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 class Several(NamedTuple):
     """All that a JSON path has selected, from dialect 3 on or as an array in a SORTABLE field.
 
-    Steps use `first`, and replies have `shown`. As in the real module, it is false, equals no text, and most
-    functions of texts refuse it.
+    Steps use `first`, and replies have `shown`. As in Search 2.10.5, it is false, equals no text, and most
+    functions of texts refuse it. As Redis 8, expressions get `first` instead.
     """
 
     first: Value
@@ -100,10 +100,14 @@ def compare(first: Value, second: Value, *, is_strict: bool = True) -> int:
     return (texts[0] > texts[1]) - (texts[0] < texts[1])
 
 
-def identity_of(value: Value) -> object:
-    """A hashable object that is equal for equal values, and as in the real module for "" and 0."""
+def identity_of(value: Value, is_redis_8: bool) -> object:
+    """A hashable object that is equal for equal values, and before Redis 8 also for "" and 0."""
     value = plain(value)
-    return tuple(map(identity_of, value)) if isinstance(value, list) else 0.0 if value == b"" else value
+    if isinstance(value, list):
+        return tuple([identity_of(each, is_redis_8) for each in value])
+    if value == b"" and not is_redis_8:
+        return 0.0
+    return value
 
 
 def reply_of(value: Value) -> Reply:

@@ -112,8 +112,10 @@ class Conditions:
         kinds = ("string", *_VALUES) if is_later else self._values
         words = [tokens.expect(*kinds)] if is_later else self.words()
         while (is_later or len(words) > 1) and (token := tokens.accept(*kinds)):
-            if len(words) < 2 or token.text.strip(b'"').lower() not in self._context.stop_words:
-                words.append(token)  # So `{lord of the rings}` loses `the`.
+            is_stop_word = token.text.strip(b'"').lower() in self._context.stop_words
+            if is_stop_word and len(words) > 1 and not self._context.is_redis_8:
+                continue  # In Search 2.10.5, `{lord of the rings}` loses `the`.
+            words.append(token)
         terms: list[Node] = [
             nodes.Term(text[1:-1] if kind == "string" else self.value_of(text)) for kind, text, _ in words
         ]

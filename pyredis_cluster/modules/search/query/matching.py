@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Collection, Iterator
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import Any, Final
 
 from pyredis_cluster.keyspace.geohash import EARTH_RADIUS_M, distance_m
@@ -28,7 +28,7 @@ from pyredis_cluster.modules.search.query.matches import (
 from pyredis_cluster.modules.search.query.nodes import Node
 from pyredis_cluster.modules.search.schema.definition import Field, Kind
 from pyredis_cluster.modules.search.text.similarity import similar_words
-from pyredis_cluster.modules.search.text.words import lower, unescaped
+from pyredis_cluster.modules.search.text.words import is_derived, lower, unescaped
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.glob import compile_glob
 
@@ -127,8 +127,11 @@ class Matching:
         words = [each.text for each in node.walk() if isinstance(each, nodes.Term | nodes.Pattern)]
         is_wildcard = isinstance(node, nodes.Pattern) and node.kind == "WILDCARD"
         text = b" ".join(words if is_wildcard else map(unescaped, words))
-        if b"CASESENSITIVE" not in field.flags or node.children:  # Several words always lose their case.
-            text = lower(text, all_letters=self._index.settings.is_redis_8)
+        is_redis_8 = self._index.settings.is_redis_8
+        if b"CASESENSITIVE" not in field.flags:
+            text = lower(text, all_letters=is_redis_8)
+        elif node.children and not is_redis_8:  # In Search 2.10.5, several words always lose their case.
+            text = text.lower()
         if isinstance(node, nodes.Pattern):
             fitting = self._fitting(node, text, tags)
             return _union([TagMatch(tag, tags.documents[tag]) for tag in fitting], counts_one=True)
@@ -139,13 +142,16 @@ class Matching:
     def _fitting(self, pattern: nodes.Pattern, text: bytes, table: Terms[Any]) -> list[bytes]:
         """The terms or tags that a pattern stands for. O(all of them) if it begins with a wildcard.
 
-        As in the real module, these include stems: `*at` finds `cats`.
+        Before Redis 8, these include stems: `*at` finds `cats`.
         """
         settings = self._index.settings
         if pattern.kind in ("PREFIX", "SUFFIX", "INFIX") and len(text) < settings[b"MINPREFIX"]:
             return []
         most = settings[b"MAXPREFIXEXPANSIONS"]
-        found = list(islice(_expansions(pattern, text, table), most + 1))
+        terms = _expansions(pattern, text, table)
+        if settings.is_redis_8 and table is self._index.terms and not is_derived(text):
+            terms = filterfalse(is_derived, terms)
+        found = list(islice(terms, most + 1))
         self.was_cut |= len(found) > most
         return found[:most]
 

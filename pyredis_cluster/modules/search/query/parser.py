@@ -85,9 +85,9 @@ def _joined(kind: type[Node], parts: list[Node | None]) -> Node | None:
 
 
 def _extended(union: Node | None, part: Node | None) -> Node | None:
-    """A union with its third or a later part, from dialect 2 on.
+    """A union with its third or a later part, from dialect 2 on and before Redis 8.
 
-    If one of the first two was a stop word, the real module takes the other one for the union: `the|a|b`
+    If one of the first two was a stop word, Search 2.10.5 takes the other one for the union: `the|a|b`
     finds only `a`, and `the|(a b)|c` needs all three words.
     """
     if union is None or part is None:
@@ -166,7 +166,7 @@ class _Parser:
                 node = self._union(node, fields, is_text=is_text)
             else:
                 right = self._expression(self._unless_deep(self._reaches.intersection), is_text=is_text)
-                node = _joined(nodes.Intersection, [node, right])
+                node = self._pair(nodes.Intersection, node, right)
             self._chained -= 1
         return node
 
@@ -177,7 +177,7 @@ class _Parser:
     def _union(self, node: Node | None, fields: int, *, is_text: bool) -> Node | None:
         tokens, reach = self._tokens, self._reaches.union
         tokens.expect("|")
-        node = _joined(nodes.Union, [node, self._expression(reach, is_text=is_text)])
+        node = self._pair(nodes.Union, node, self._expression(reach, is_text=is_text))
         if self._is_first_dialect:
             return node
         is_text |= fields == self._fields
@@ -186,8 +186,14 @@ class _Parser:
             part = self._expression(reach, is_text=is_text)
             if not is_text and fields == self._fields:
                 part = self._continued(part, fields, self._unless_deep(_ALL), is_text=False)
-            node = _extended(node, part)
+            node = self._pair(nodes.Union, node, part) if self._context.is_redis_8 else _extended(node, part)
         return node
+
+    def _pair(self, kind: type[Node], left: Node | None, right: Node | None) -> Node | None:
+        """An intersection or union. As Redis 8, the attributes of `left` do not spread to `right`."""
+        if self._context.is_redis_8 and left and right and left.has_attributes:
+            return kind(children=[left, right])
+        return _joined(kind, [left, right])
 
     def _operand(self, *, is_text: bool) -> Node | None:
         self._depth += 1

@@ -94,7 +94,7 @@ class Query:
         if self.in_fields:
             narrow(root, self.in_fields)
         if b"VERBATIM" not in self.flags:
-            root = expanded(root, definition, language, self.expander)
+            root = expanded(root, context, language, self.expander)
         if not self.filters:
             return root
         if isinstance(root, nodes.Similar) and root.count is not None:

@@ -46,19 +46,19 @@ class Plan:
             case b"APPLY":
                 text = rest.take(option)
                 name = rest.take(b"AS") if rest.accept(b"AS") else text
-                self.steps.append(Apply(self._expression(text), name))
+                self.steps.append(Apply(self._expression(text, may_copy=True), name))
             case b"FILTER":
                 self.steps.append(Filter(self._expression(rest.take(option))))
             case b"GROUPBY":
-                self.steps.append(_group(rest))
+                self.steps.append(_group(rest, self._settings))
             case b"SORTBY":
                 _take_order(self.arrangement(), rest)
             case b"LIMIT":
                 step = self.arrangement()
                 step.offset, step.limit = take_limit(rest, self._settings, b"MAXAGGREGATERESULTS")
 
-    def _expression(self, text: bytes) -> Expression:
-        return parse_expression(text, self._settings.is_redis_8, self.budget)
+    def _expression(self, text: bytes, *, may_copy: bool = False) -> Expression:
+        return parse_expression(text, self._settings.is_redis_8, self.budget, may_copy=may_copy)
 
     def for_sorting(self, step: Arrange) -> Plan:
         """A plan that loads no more than the keys of `step`, which is the first step."""
@@ -148,12 +148,12 @@ def _read_by(step: Step) -> list[tuple[bytes, bytes, bool]]:
     return [(name, b"Property `%b` not loaded nor in pipeline", True) for name in step.expression.properties]
 
 
-def _group(rest: Arguments) -> Group:
+def _group(rest: Arguments, settings: Settings) -> Group:
     keys = rest.counted(b"GROUPBY")
     for key in keys:
         if not key.startswith(b"@"):
             raise bad(b"GROUPBY", b"Unknown property `%b`. Did you mean `@%b`?" % (key, key))
-    step = Group([key[1:] for key in keys])
+    step = Group([key[1:] for key in keys], is_redis_8=settings.is_redis_8)
     while rest.accept(b"REDUCE"):
         function = rest.take(b"REDUCE")
         words = rest.counted(function)
@@ -161,7 +161,7 @@ def _group(rest: Arguments) -> Group:
         name = rest.take(b"AS") if rest.accept(b"AS") else generated.lower()
         if name in step.keys or name in step.reducers:
             raise CommandError(b"Property `%b` specified more than once" % name)
-        step.reducers[name] = parse_reducer(function, words)
+        step.reducers[name] = parse_reducer(function, words, settings.is_redis_8)
     return step
 
 

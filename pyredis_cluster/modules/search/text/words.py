@@ -15,6 +15,7 @@ _PUNCTUATION: Final = rb"!-/:-@\[-^`{-~"
 _WORD: Final = re.compile(rb"(?:[^ \t%b]|\\.)+" % _PUNCTUATION, re.DOTALL)
 _ESCAPE: Final = re.compile(rb"\\([\s%b_])" % _PUNCTUATION)
 _ESCAPE_OR_CONTROL: Final = re.compile(rb"\\([\s%b])|\\|[\0-\x1f\x7f]" % _PUNCTUATION)
+_DERIVED: Final = re.compile(rb"\+\D|<[0A-Z]|~")
 _CACHED: Final = 1 << 16
 _LONGEST_CACHED: Final = 64
 _FEWEST_FOR_SOUND: Final = 3
@@ -25,6 +26,11 @@ def lower(text: bytes, *, all_letters: bool) -> bytes:
     if text.isascii() or not all_letters:
         return text.lower()
     return text.decode("utf-8", "surrogateescape").lower().encode("utf-8", "surrogateescape")
+
+
+def is_derived(term: bytes) -> bool:
+    """Whether a term is a stem, a sound or a group of synonyms. An escaped `+49` or `<div` is a word."""
+    return _DERIVED.match(term) is not None
 
 
 def unescaped(text: bytes) -> bytes:
