@@ -94,6 +94,10 @@ class Module:
         path, *arguments = lines[0] if lines else [self.file.encode()]
         return {b"name": self.name, b"ver": self.version, b"path": path, b"args": arguments}
 
+    def info_sections(self) -> Mapping[str, Mapping[str, object]]:
+        """The fields of the module's own INFO sections. INFO prefixes titles and fields with its name."""
+        return {}
+
     def listen(self, *, on: bool) -> None:
         """Change `listens`, so that writes are slowed down only while the module needs them."""
         if on != self.listens:

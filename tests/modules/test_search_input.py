@@ -162,4 +162,4 @@ def test_a_pattern_stands_for_200_terms_at_most(harness):
 
 def test_the_listed_commands_are_the_declared_ones():
     [commands] = Search.declarations()
-    assert sorted(Search.names_in((8, 6))) == sorted(each.name.encode() for each in commands.added)
+    assert sorted(Search.names_in((8, 10))) == sorted(each.name.lower().encode() for each in commands.added)

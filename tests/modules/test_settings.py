@@ -131,7 +131,7 @@ def test_directives_act(directives, lines):
 
 def test_every_directive_survives_a_rewrite():
     config = load_text(
-        b"redis-version 8.6\nsearch-threads 4\nsearch-upgrade-index old PREFIX 1 a\nsearch-no-gc yes"
+        b"redis-version 8.10\nsearch-threads 4\nsearch-upgrade-index old PREFIX 1 a\nsearch-no-gc yes"
     )
     again = load_text(rewritten(b"", config, writes_defaults=True))
     names = [each.name for module in optional_modules() for each in module.directives]

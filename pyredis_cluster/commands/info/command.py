@@ -50,7 +50,7 @@ def info_(call: Call, argv: list[bytes]) -> Reply:
     sections = [
         (title, describe(call.server, facts)) for title, describe, facts in wanted_sections(call, argv)
     ]
-    return Verbatim(text_of(sections))
+    return _reply(call, argv, sections)
 
 
 @info.before("7.2.0", "INFO")
@@ -60,7 +60,7 @@ def info_of_7_0(call: Call, argv: list[bytes]) -> Reply:
     A verbatim string with lines `field:value`, in sections. Fields and sections that newer versions added are
     left out.
     """
-    return Verbatim(text_of(_older(call, argv)))
+    return _reply(call, argv, _older(call, argv))
 
 
 @info.before("7.0.0", "INFO")
@@ -72,7 +72,23 @@ def info_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """
     if len(argv) > 2:
         raise SYNTAX_ERROR
-    return Verbatim(text_of([(title, _scripts_last(fields)) for title, fields in _older(call, argv)]))
+    return _reply(call, argv, [(title, _scripts_last(fields)) for title, fields in _older(call, argv)])
+
+
+def _reply(call: Call, argv: list[bytes], sections: Sequence[tuple[str, Fields]]) -> Reply:
+    return Verbatim(text_of([*sections, *_sections_of_modules(call, argv)]))
+
+
+def _sections_of_modules(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Fields]]:
+    """The modules' own sections. `everything` and `modules` include them, but `all` does not."""
+    wanted = {word.decode("utf-8", "replace").lower() for word in argv[1:]}
+    for name, module in call.server.modules.loaded.items():
+        wants_all = not wanted.isdisjoint(("everything", "modules", name))
+        if not wants_all and not any(each.startswith(name) for each in wanted):
+            continue
+        for title, fields in module.info_sections().items():
+            if wants_all or f"{name}_{title}" in wanted:
+                yield f"{name}_{title}", [(f"{name}_{field}", value) for field, value in fields.items()]
 
 
 def _scripts_last(fields: list[tuple[str, object]]) -> list[tuple[str, object]]:
@@ -135,7 +151,7 @@ def text_of(sections: Sequence[tuple[str, Fields]]) -> bytes:
 @info.since("7.4.0,valkey-8.0.0", "INFO")
 def info_with_additions(call: Call, argv: list[bytes]) -> Reply:
     """INFO with the fields and sections of the emulated version."""
-    return Verbatim(text_of(newer_sections(call, wanted_names(argv))))
+    return _reply(call, argv, newer_sections(call, wanted_names(argv)))
 
 
 def newer_sections(call: Call, wanted: set[str]) -> list[tuple[str, Fields]]:

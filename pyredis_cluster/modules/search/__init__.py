@@ -36,6 +36,7 @@ class Search(Module):
     command_names = """
         FT.CREATE FT.ALTER FT.DROPINDEX FT.DROP FT.INFO FT._LIST FT.ALIASADD FT.ALIASDEL FT.ALIASUPDATE
         FT._CREATEIFNX FT._ALTERIFNX FT._DROPINDEXIFX FT._DROPIFX FT._ALIASADDIFNX FT._ALIASDELIFX
+        FT.ALIASLIST@8.10.0
         FT.SEARCH FT.AGGREGATE FT.HYBRID@8.4.0 FT.CURSOR FT.EXPLAIN FT.EXPLAINCLI FT.PROFILE FT.TAGVALS
         FT.SYNUPDATE FT.SYNDUMP FT.DICTADD FT.DICTDEL FT.DICTDUMP FT.SPELLCHECK
         FT.SUGADD FT.SUGDEL FT.SUGGET FT.SUGLEN FT.CONFIG _FT.SHARD _FT.SHARDCHANGE
@@ -58,7 +59,7 @@ class Search(Module):
 
     @staticmethod
     def read_arguments(words: Sequence[bytes], config: Config) -> dict[str, object]:
-        return dict(read_arguments(words))
+        return dict(read_arguments(words, config))
 
     @staticmethod
     def declarations() -> Iterable[object]:
@@ -78,6 +79,11 @@ class Search(Module):
         from pyredis_cluster.modules.search.suggestions import Suggestions
 
         return {Suggestions: Suggestions.load}
+
+    def info_sections(self) -> Mapping[str, Mapping[str, object]]:
+        from pyredis_cluster.modules.search.info import sections_of
+
+        return sections_of(self)
 
     def auxiliary_data(self) -> Iterable[Auxiliary]:
         return self.catalog.auxiliary_data() if self._is_used else ()

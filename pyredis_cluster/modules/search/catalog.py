@@ -135,6 +135,8 @@ class Catalog:
             self._module.listen(on=bool(self.indexes or self.dictionaries))
             return
         for read in stored.read_indexes(fields):
+            if not self.settings.is_redis_8:
+                read.indexes_all = False
             try:
                 definition = parse_definition(read.words(), self.settings.version)
                 definition.synonyms, definition.aliases = read.synonyms, read.aliases

@@ -1,4 +1,4 @@
-"""The cursors of FT.AGGREGATE."""
+"""The cursors of FT.AGGREGATE and FT.HYBRID."""
 
 from __future__ import annotations
 

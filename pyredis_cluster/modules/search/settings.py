@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.config.directive import (
     Declarations,
     Directive,
+    changed,
     choice,
     number,
     optional,
@@ -90,6 +91,10 @@ OPTIONS: Final = {
     ),
     b"TIMEOUT": _stored("timeout", 500, "Time limit of a query in milliseconds; here none is cut short."),
     b"ON_TIMEOUT": _kept(choice("on-timeout", "return", ("return", "fail"), "What a late query does.")),
+    b"_MAX_FOREGROUND_TIMEOUT_LIMIT": _kept(
+        number("_max-foreground-timeout-limit", 60_000, "Highest timeout without workers.", 0, LLONG_MAX),
+        "8.10.0",
+    ),
     b"WORKERS": _stored("workers", 0, "Threads for queries.", 0, 8192),
     b"MIN_OPERATION_WORKERS": _stored("min-operation-workers", 4, "Threads while data is loaded.", 0, 8192),
     b"WORKERS_PRIORITY_BIAS_THRESHOLD": _fixed(
@@ -104,6 +109,9 @@ OPTIONS: Final = {
         "topology-validation-timeout", 30_000, "Milliseconds to wait for connections to all shards."
     ),
     b"BG_INDEX_SLEEP_GAP": _fixed(_stored("bg-index-sleep-gap", 100, "Steps of indexing between pauses.", 1)),
+    b"BG_INDEX_SLEEP_DURATION_US": _fixed(
+        _kept(number("bg-index-sleep-duration-us", 1, "Microseconds of such a pause.", 1, 999_999), "8.8.0")
+    ),
     b"NOGC": _fixed(_switch("no-gc", False, "Turn the garbage collector off.")),
     b"GCSCANSIZE": _stored("gc-scan-size", 100, "Documents for each run of the garbage collector.", 1),
     b"FORK_GC_RUN_INTERVAL": _stored("fork-gc-run-interval", 30, "Seconds between such runs.", 1),
@@ -138,7 +146,9 @@ OPTIONS: Final = {
     b"ON_OOM": _kept(
         choice("on-oom", "return", ("ignore", "return", "fail"), "A query out of memory."), "8.4.0"
     ),
-    b"ENABLE_UNSTABLE_FEATURES": _switch("enable-unstable-features", False, "Allow features on trial."),
+    b"ENABLE_UNSTABLE_FEATURES": yes_no(
+        "search-enable-unstable-features", False, "Allow the COLLECT reducer.", since=REDIS_8
+    ),
     b"_NUMERIC_COMPRESS": _switch("_numeric-compress", False, "Store numbers in single precision."),
     b"_NUMERIC_RANGES_PARENTS": _stored("_numeric-ranges-parents", 0, "Levels that keep their ranges.", 0, 2),
     b"_FREE_RESOURCE_ON_THREAD": _switch("_free-resource-on-thread", True, "Free indexes in a thread."),
@@ -153,7 +163,10 @@ ALIASES: Final = {
     b"MAXEXPANSIONS": b"MAXPREFIXEXPANSIONS",
     b"FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": b"_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES",
 }
-DIRECTIVES: Final[Declarations] = [each for option, each in OPTIONS.items() if option != b"GC_POLICY"]
+DIRECTIVES: Final[Declarations] = [
+    *[each for option, each in OPTIONS.items() if option != b"GC_POLICY"],
+    changed("search-on-timeout", "8.10.0", kind=Choice("return", "return_strict", "fail")),
+]
 
 _UNLIMITED: Final = (b"MAXSEARCHRESULTS", b"MAXAGGREGATERESULTS")
 """The options for which -1 means no limit."""
@@ -162,7 +175,7 @@ _OUTDATED: Final = (b"MT_MODE", b"WORKER_THREADS", b"PRIVILEGED_THREADS_NUM", b"
 """Arguments for threads and for the connections between shards, which are passed over."""
 
 
-def read_arguments(words: Sequence[bytes]) -> Iterator[tuple[str, object]]:
+def read_arguments(words: Sequence[bytes], config: Config) -> Iterator[tuple[str, object]]:
     """The name and the value of each setting in the arguments of `loadmodule`. Raises BadValue."""
     rest = list(words)
     while rest:
@@ -173,19 +186,20 @@ def read_arguments(words: Sequence[bytes]) -> Iterator[tuple[str, object]]:
                 continue
             if (option := ALIASES.get(name, name)) not in OPTIONS:
                 raise CommandError("No such configuration option")
-            yield OPTIONS[option].name, _take_value(name, rest)
+            yield OPTIONS[option].name, _take_value(name, rest, config)
         except CommandError as error:
             raise BadValue((b"%b: %b" % (name, error.message)).decode("utf-8", "replace")) from None
 
 
-def _take_value(name: bytes, rest: list[bytes]) -> object:
+def _take_value(name: bytes, rest: list[bytes], config: Config) -> object:
     """Remove the value of an option from the start of `rest`, and return it. Raises CommandError."""
     if name in _WITHOUT_VALUE:
         return True
     if not rest:
         raise CommandError("Expected an argument, but none provided")
     option, words = ALIASES.get(name, name), [rest.pop(0)]
-    kind, word = OPTIONS[option].kind, words[0].lower()
+    directive = config.directives.get(OPTIONS[option].name, OPTIONS[option])
+    kind, word = directive.kind, words[0].lower()
     while kind.multi and rest and rest[0].upper() not in OPTIONS:
         words.append(rest.pop(0))
     if option in _UNLIMITED and word == b"-1":
@@ -218,7 +232,7 @@ class Settings:
         return self._changed[option] if option in self._changed else self._config.of_module(OPTIONS[option])
 
     def __getitem__(self, option: bytes) -> int:
-        """The value of an option that is a number."""
+        """The value of an option that is a number or a switch."""
         value = self._value(option)
         assert isinstance(value, int)
         return value
@@ -238,7 +252,7 @@ class Settings:
         directive = OPTIONS[option]
         if directive.immutable:
             raise CommandError("Not modifiable at runtime")
-        value = _take_value(name, words)
+        value = _take_value(name, words, self._config)
         if self._config.has(directive.name):
             self._config.put(directive.name, value)
         else:

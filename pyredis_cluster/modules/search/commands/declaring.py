@@ -42,7 +42,7 @@ from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.protocol.errors import CommandError, wrong_arity
 from pyredis_cluster.protocol.reply import OK, Reply
 from pyredis_cluster.protocol.slots import SLOT_COUNT
-from pyredis_cluster.version import version
+from pyredis_cluster.version import has, version
 
 
 class _SearchCommands(ModuleCommands):
@@ -72,12 +72,21 @@ def catalog_of(call: Call) -> Catalog:
     return call.server.modules[Search].catalog
 
 
-def index_of(call: Call, name: bytes, error: bytes = UNKNOWN_INDEX) -> Index:
-    """The index with this name or alias. Raises CommandError with the text `error` if there is none."""
+def index_of(call: Call, name: bytes, former_text: bytes = UNKNOWN_INDEX) -> Index:
+    """The index with this name or alias. Raises the error of `missing_index` if there is none."""
     index = catalog_of(call).find(name)
     if index is None:
-        raise CommandError(error)
+        raise missing_index(call, name, former_text)
     return index
+
+
+def missing_index(call: Call, name: bytes, former_text: bytes = UNKNOWN_INDEX) -> CommandError:
+    """The error for an unknown index. Before Redis 8, each command has its own `former_text`."""
+    if has(call.server.version, "8.8.0"):
+        return CommandError(b"SEARCH_INDEX_NOT_FOUND Index not found: " + name)
+    if has(call.server.version, Search.since):
+        return CommandError(name + b": no such index")
+    return CommandError(former_text)
 
 
 def changed(call: Call, *request: bytes) -> None:

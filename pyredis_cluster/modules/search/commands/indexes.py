@@ -5,7 +5,7 @@ The variants whose names end in IFNX or IFX do nothing where the others fail. Th
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
@@ -19,12 +19,14 @@ from pyredis_cluster.modules.search.commands.declaring import (
     changed,
     commands,
     index_of,
+    missing_index,
     on_shards,
 )
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.schema.parsing import parse_definition, parse_fields
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.version import has
 
 
 def _with_variant(
@@ -39,9 +41,15 @@ def _with_variant(
     return declare
 
 
-def _fail(argv: list[bytes], error: str) -> None:
+def _fail(argv: list[bytes], error: CommandError) -> None:
     if not argv[0].startswith(b"FT._"):
-        raise CommandError(error)
+        raise error
+
+
+def _check_names(call: Call, names: Container[bytes]) -> None:
+    """Redis 8.10 refuses a new field with an empty name. An AOF of an older version may still have one."""
+    if b"" in names and has(call.server.version, "8.10.0") and not call.session.obeys:
+        raise CommandError("Field name cannot be empty")
 
 
 @_with_variant(
@@ -57,8 +65,9 @@ def create(call: Call, argv: list[bytes]) -> None:
         raise CommandError("Cannot create index on db != 0")
     catalog.catch_up()
     if argv[1] in catalog.indexes:
-        return _fail(argv, "Index already exists")
+        return _fail(argv, CommandError("Index already exists"))
     definition = parse_definition(argv[1:], catalog.settings.version)
+    _check_names(call, definition.fields)
     catalog.create(definition, scans=b"SKIPINITIALSCAN" not in definition.flags)
     return changed(call, b"FT._CREATEIFNX", *argv[1:])
 
@@ -84,6 +93,7 @@ def alter(call: Call, argv: list[bytes]) -> None:
     if argv[0] != b"FT.ALTER" and rest.peek() in index.definition.fields:
         return
     fields = parse_fields(index.definition, rest, index.settings.version)
+    _check_names(call, fields.keys() - index.definition.fields.keys())
     index.check(fields)
     index.definition.fields = fields
     index.add_tables()
@@ -110,7 +120,7 @@ def _drop(call: Call, argv: list[bytes], *, deletes: bool) -> None:
     catalog = catalog_of(call)
     index = catalog.find(argv[1])
     if index is None:
-        return _fail(argv, "Unknown Index name")
+        return _fail(argv, missing_index(call, argv[1], b"Unknown Index name"))
     catalog.drop(index)
     changed(call, b"FT._DROPIFX", index.definition.name, b"KEEPDOCS")
     for key in index.numbers if deletes or index.definition.temporary_s is not None else ():
@@ -160,7 +170,7 @@ def add_alias(call: Call, argv: list[bytes]) -> None:
     """FT.ALIASADD alias index"""
     index = _named(call, argv[2])
     if _aliased(call, argv[1]) is not None:
-        return _fail(argv, "Alias already exists")
+        return _fail(argv, CommandError("Alias already exists"))
     index.definition.aliases.append(argv[1])
     return changed(call, b"FT._ALIASADDIFNX", *argv[1:])
 
@@ -170,7 +180,7 @@ def delete_alias(call: Call, argv: list[bytes]) -> None:
     """FT.ALIASDEL alias"""
     index = _aliased(call, argv[1])
     if index is None:
-        return _fail(argv, "Alias does not exist")
+        return _fail(argv, CommandError("Alias does not exist"))
     index.definition.aliases.remove(argv[1])
     return changed(call, b"FT._ALIASDELIFX", argv[1])
 

@@ -7,7 +7,7 @@ from collections import Counter
 from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.modules.search.commands.declaring import catalog_of, index_of, on_shards
+from pyredis_cluster.modules.search.commands.declaring import catalog_of, index_of, missing_index, on_shards
 from pyredis_cluster.modules.search.index.contents import HashContent
 from pyredis_cluster.modules.search.index.tables import Tags
 from pyredis_cluster.modules.search.index.vectors import Vectors
@@ -65,7 +65,7 @@ def _merge_info(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
         {
             "index_name": status(definition.name),
             "index_options": status([flag for flag in _INDEX_FLAGS if flag in definition.flags]),
-            "index_definition": _rule(definition),
+            "index_definition": _rule(definition, catalog.settings.is_redis_8),
             "attributes": [_attribute(field, call.resp) for field in definition.fields.values()],
             **_statistics(counts),
             "number_of_uses": parts[0]["uses"],
@@ -114,7 +114,7 @@ def _statistics(counts: Counter[str | bytes]) -> dict[str, Reply]:
     }
 
 
-def _rule(definition: Definition) -> Reply:
+def _rule(definition: Definition, is_redis_8: bool) -> Reply:
     texts = {name.lower(): status(text) for name, text in definition.texts.items()}
     if definition.language != LANGUAGES[0]:
         texts[b"default_language"] = status(definition.language)
@@ -124,7 +124,10 @@ def _rule(definition: Definition) -> Reply:
         b"key_type": status("JSON" if definition.is_json else "HASH"),
         b"prefixes": status(list(definition.prefixes)),
     }
-    return named(start | {name: known[name] for name in order if name in known})
+    rule = start | {name: known[name] for name in order if name in known}
+    if is_redis_8:
+        rule[b"indexes_all"] = status("true" if definition.indexes_all else "false")
+    return named(rule)
 
 
 def _attribute(field: Field, resp: int) -> Reply:
@@ -199,11 +202,25 @@ def list_indexes(call: Call, argv: list[bytes]) -> list[bytes]:
     return list(catalog_of(call).indexes)
 
 
-def _all_tags(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
-    return SetReply(sorted({tag for part in parts for tag in part}))
+def _sorted_union(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
+    return SetReply(sorted({text for part in parts for text in part}))
 
 
-@on_shards("FT.TAGVALS", 3, _all_tags, syntax="index field", summary="Lists the tags of a field.")
+@on_shards(
+    "FT.ALIASLIST", 2, _sorted_union, since="8.10.0", syntax="index", summary="Lists the aliases of an index."
+)
+def list_aliases(call: Call, argv: list[bytes]) -> list[bytes]:
+    """FT.ALIASLIST index
+
+    A set of the aliases. An alias cannot stand for the index here.
+    """
+    definition = index_of(call, argv[1]).definition
+    if definition.name != argv[1]:
+        raise missing_index(call, argv[1])
+    return definition.aliases
+
+
+@on_shards("FT.TAGVALS", 3, _sorted_union, syntax="index field", summary="Lists the tags of a field.")
 def tag_values(call: Call, argv: list[bytes]) -> list[bytes]:
     """FT.TAGVALS index field
 

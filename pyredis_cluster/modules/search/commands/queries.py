@@ -6,17 +6,18 @@ from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
-from pyredis_cluster.modules.search.arguments import Arguments
+from pyredis_cluster.modules.search.arguments import Arguments, unsupported
 from pyredis_cluster.modules.search.commands.declaring import catalog_of, commands, index_of, on_shards
 from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.query.explaining import explained
 from pyredis_cluster.modules.search.requests.aggregating import AggregateRequest, Aggregation
 from pyredis_cluster.modules.search.requests.hybrid import HybridRequest
 from pyredis_cluster.modules.search.requests.profiling import profile_of, with_profiles
-from pyredis_cluster.modules.search.requests.replies import Part, status
+from pyredis_cluster.modules.search.requests.replies import Part, named, status
 from pyredis_cluster.modules.search.requests.searching import SearchRequest
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import OK, Reply
+from pyredis_cluster.version import has
 
 _QUERY: Final = "index query [option [option ...]]"
 _NS_PER_MS: Final = 1e6
@@ -67,6 +68,8 @@ def search(call: Call, argv: list[bytes]) -> Part:
 
 def _profiled(call: Call, argv: list[bytes]) -> tuple[SearchRequest | AggregateRequest, bool]:
     rest = Arguments(argv[2:])
+    if has(call.server.version, "8.8.0") and rest.accept(b"HYBRID"):
+        raise unsupported("FT.PROFILE HYBRID")
     kind, is_limited = rest.keyword((b"SEARCH", b"AGGREGATE")), rest.accept(b"LIMITED")
     if not kind:
         raise CommandError("No `SEARCH` or `AGGREGATE` provided")
@@ -107,9 +110,25 @@ def profile(call: Call, argv: list[bytes]) -> tuple[Part, object]:
 
 def _merge_hybrid(call: Call, argv: list[bytes], parts: list[Any]) -> Reply:
     request = HybridRequest(argv[2:], catalog_of(call).settings)
-    return request.reply(
-        [Part(*part) for part, _ in parts], call.server.random, max(each for _, each in parts)
-    )
+    found = [Part(*part) for part, _ in parts]
+    if request.has_cursors:
+        return _open_cursors(call, argv[1], request.aggregations(found, call.server.random))
+    return request.reply(found, call.server.random, max(each for _, each in parts))
+
+
+def _open_cursors(call: Call, name: bytes, aggregations: dict[str, Aggregation]) -> Reply:
+    """Open a cursor for each aggregation, and return their ids. Raises CommandError, and then opens none."""
+    catalog = catalog_of(call)
+    index = catalog.real_name(name)
+    numbers: dict[str, int] = {}
+    try:
+        for query, aggregation in aggregations.items():
+            numbers[query] = catalog.cursors.open(index, aggregation, call.now_ms, call.server.random)
+    except CommandError:
+        for number in numbers.values():
+            catalog.cursors.drop(number)
+        raise
+    return named(numbers)
 
 
 @on_shards(
@@ -124,6 +143,7 @@ def hybrid(call: Call, argv: list[bytes]) -> tuple[Part, float]:
     """FT.HYBRID index SEARCH query [option ...] VSIM field $vector [option | step ...] PARAMS …
 
     A map with the total, the rows, warnings, and the milliseconds of the slowest shard.
+    With WITHCURSOR, a map with a cursor for SEARCH and one for VSIM.
     """
     began_ns = call.server.monotonic_ns()
     part = HybridRequest(argv[2:], catalog_of(call).settings).run(_queried(call, argv[1]))

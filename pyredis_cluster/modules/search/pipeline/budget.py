@@ -9,6 +9,8 @@ from pyredis_cluster.protocol.errors import CommandError
 
 MAX_BYTES: Final = 256 << 20
 ELEMENT_BYTES: Final = 64
+MAX_DEPTH: Final = 220
+"""Keeps the nesting of lists and maps below Python's limit for recursion."""
 
 
 class Budget:
@@ -23,13 +25,18 @@ class Budget:
         if self._left < 0:
             raise CommandError(f"The steps of a request are limited to {MAX_BYTES} bytes of texts and lists")
 
-    def counted(self, value: Value) -> Value:
+    def counted(self, value: Value, depth: int = 0) -> Value:
         """Count a value and return it. Raises CommandError."""
+        if depth > MAX_DEPTH:
+            raise CommandError("The lists and maps of a row are nested too deeply")
         content = plain(value)
         if isinstance(content, bytes):
             self.spend(len(content))
         elif isinstance(content, list):
             self.spend(ELEMENT_BYTES * len(content))
             for element in content:
-                self.counted(element)
+                self.counted(element, depth + 1)
+        elif isinstance(content, dict):
+            self.spend(sum(map(len, content)))
+            self.counted(list(content.values()), depth)
         return value

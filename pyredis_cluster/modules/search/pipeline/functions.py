@@ -23,8 +23,8 @@ class Function(NamedTuple):
     most: int = 1
 
 
-_TYPES: Final = {float: 1, bytes: 3, type(None): 4, list: 6, Several: 9}
-"""The numbers by which errors name the types."""
+_TYPES: Final = {float: 1, bytes: 3, type(None): 4, list: 6, dict: 6, Several: 9}
+"""The numbers by which errors name the types. That of a map is unknown, so it counts as a list."""
 
 
 def _wrong_type(value: Value, function: str, position: int, check: str) -> CommandError:

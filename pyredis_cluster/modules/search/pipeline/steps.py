@@ -139,6 +139,19 @@ def _elements(value: Value) -> list[Value]:
     return elements or [None] if isinstance(elements, list) else [value]
 
 
+def sort_keys_in(words: Sequence[bytes]) -> list[tuple[bytes, bool]]:
+    """The properties after SORTBY, each with whether it descends. Raises CommandError."""
+    keys: list[tuple[bytes, bool]] = []
+    for word in words:
+        if word.startswith(b"@"):
+            keys.append((word[1:], False))
+        elif word.upper() in (b"ASC", b"DESC") and keys:
+            keys[-1] = keys[-1][0], word.upper() == b"DESC"
+        else:
+            raise CommandError(b"MISSING ASC or DESC after sort field (%b)" % word)
+    return keys
+
+
 def sorted_rows(rows: list[Row], keys: Sequence[tuple[bytes, bool]]) -> list[Row]:
     """The rows in the order of these keys. Rows without a key come last.
 

@@ -24,7 +24,7 @@ class Several(NamedTuple):
     shown: bytes | list[Node]
 
 
-Value: TypeAlias = "bytes | float | list[Value] | Several | None"
+Value: TypeAlias = "bytes | float | list[Value] | Row | Several | None"
 Row: TypeAlias = "dict[bytes, Value]"
 
 _LARGEST_WHOLE = 2.0**63
@@ -42,7 +42,7 @@ def value_of_node(node: bytes | Node, reader: Documents | None) -> Value:
     return reader.text_of(node)
 
 
-def plain(value: Value) -> bytes | float | list[Value] | None:
+def plain(value: Value) -> bytes | float | list[Value] | Row | None:
     """The value that a step works with."""
     return plain(value.first) if isinstance(value, Several) else value
 
@@ -105,6 +105,8 @@ def identity_of(value: Value, is_redis_8: bool) -> object:
     value = plain(value)
     if isinstance(value, list):
         return tuple([identity_of(each, is_redis_8) for each in value])
+    if isinstance(value, dict):
+        return frozenset([(name, identity_of(each, is_redis_8)) for name, each in value.items()])
     if value == b"" and not is_redis_8:
         return 0.0
     return value
@@ -116,6 +118,8 @@ def reply_of(value: Value) -> Reply:
         return value.shown if isinstance(value.shown, bytes) else _expanded(value.shown)
     if isinstance(value, list):
         return list(map(reply_of, value))
+    if isinstance(value, dict):
+        return {name: reply_of(each) for name, each in value.items()}
     return None if value is None else text_of(value)
 
 

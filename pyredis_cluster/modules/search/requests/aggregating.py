@@ -45,7 +45,7 @@ class AggregateRequest:
             elif rest.accept(b"ADDSCORES"):
                 self._adds_scores = True
             elif rest.accept(b"WITHCURSOR"):
-                self._take_cursor(rest)
+                self.take_cursor(rest)
             elif option := rest.keyword((b"RETURN", b"HIGHLIGHT", b"SUMMARIZE", b"WITHSCORES")):
                 raise CommandError(b"%b is not supported on FT.AGGREGATE" % option)
             else:
@@ -53,7 +53,8 @@ class AggregateRequest:
         if self.read_count is None and settings.shown(b"MAXAGGREGATERESULTS") != b"unlimited":
             self.plan.keep_at_most(settings[b"MAXAGGREGATERESULTS"])
 
-    def _take_cursor(self, rest: Arguments) -> None:
+    def take_cursor(self, rest: Arguments) -> None:
+        """Take what follows WITHCURSOR. Raises CommandError."""
         self.read_count = self.settings[b"CURSOR_READ_SIZE"]
         while option := rest.keyword((b"COUNT", b"MAXIDLE")):
             if option == b"COUNT":

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Sequence
+from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -15,7 +16,7 @@ from pyredis_cluster.modules.search.index.index import Index
 from pyredis_cluster.modules.search.pipeline.steps import Run
 from pyredis_cluster.modules.search.pipeline.values import Row
 from pyredis_cluster.modules.search.query import nodes
-from pyredis_cluster.modules.search.requests.aggregating import SCORE, shown
+from pyredis_cluster.modules.search.requests.aggregating import SCORE, AggregateRequest, Aggregation, shown
 from pyredis_cluster.modules.search.requests.loading import KEY
 from pyredis_cluster.modules.search.requests.options import Found, Query
 from pyredis_cluster.modules.search.requests.planning import STEPS, Plan
@@ -51,6 +52,8 @@ class HybridRequest:
         self._filter: bytes | None = None
         self._is_linear = False
         self._plan = Plan(settings)
+        self._paging = AggregateRequest([b"*"], settings)
+        """An aggregation without steps, which has the options of WITHCURSOR."""
         self.query = Query(_after(b"SEARCH", rest), 2)
         while option := rest.keyword((b"SCORER", _YIELD)):
             if option == _YIELD:
@@ -60,7 +63,14 @@ class HybridRequest:
         self._field, self._vector = _after(b"VSIM", rest).removeprefix(b"@"), rest.take(b"VSIM")
         self._take_vector_options(rest)
         self._take_rest(rest)
+        if self.has_cursors and self._plan.steps:
+            raise unsupported("WITHCURSOR of FT.HYBRID with another step than LOAD")
         self._plan.arrangement()
+
+    @property
+    def has_cursors(self) -> bool:
+        """Whether the request has WITHCURSOR."""
+        return self._paging.read_count is not None
 
     def _take_vector_options(self, rest: Arguments) -> None:
         while option := rest.keyword((b"KNN", b"RANGE", b"FILTER", b"POLICY", b"BATCH_SIZE", _YIELD)):
@@ -87,8 +97,10 @@ class HybridRequest:
                 self._plan.take(option, rest)
             elif rest.accept(_YIELD):
                 self._aliases[_COMBINED] = rest.take(_YIELD)
-            elif option := rest.keyword((b"WITHCURSOR", b"EXPLAINSCORE")):
-                raise unsupported(f"{option.decode()} of FT.HYBRID")
+            elif rest.accept(b"WITHCURSOR"):
+                self._paging.take_cursor(rest)
+            elif rest.accept(b"EXPLAINSCORE"):
+                raise unsupported("EXPLAINSCORE of FT.HYBRID")
             elif not rest.accept(b"NOSORT"):
                 self.query.take_option(rest)
 
@@ -141,17 +153,31 @@ class HybridRequest:
         similar.count, similar.children = int(self._numbers[b"K"]), among
         return similar
 
+    def _ranking(self, side: int, parts: Sequence[Part]) -> list[tuple[bytes, float, Row]]:
+        """The key, score and row of the best documents of all shards by one of the two queries."""
+        found = [(key, score, row) for part in parts for by, key, score, row in part.rows if by == side]
+        count = self._numbers[b"WINDOW"]
+        if side == _VECTOR and b"RADIUS" not in self._numbers:
+            count = min(count, self._numbers[b"K"])
+        return sorted(found, key=lambda each: -each[1])[: int(count)]
+
+    def aggregations(self, parts: Sequence[Part], random: Random) -> dict[str, Aggregation]:
+        """The rows for the cursor of each query. The two rankings are not combined."""
+        aggregations = {}
+        warnings = [warning for part in parts for warning in part.warnings]
+        for name, side in ("SEARCH", _TEXT), ("VSIM", _VECTOR):
+            alias = self._aliases.get(side, SCORE)
+            rows = [{KEY: key, alias: score, **row} for key, score, row in self._ranking(side, parts)]
+            paging = copy(self._paging)  # FT.CURSOR READ changes the count of only one cursor.
+            aggregations[name] = Aggregation(paging, [Part(len(rows), rows, None, warnings)], random)
+        return aggregations
+
     def reply(self, parts: Sequence[Part], random: Random, duration_ms: float) -> Reply:
         """The reply for the results of all shards."""
         combined: dict[bytes, float] = {}
         rows: dict[bytes, Row] = {}
         for side, weight in ((_TEXT, self._numbers[b"ALPHA"]), (_VECTOR, self._numbers[b"BETA"])):
-            ranked = sorted(
-                [each for part in parts for each in part.rows if each[0] == side], key=lambda each: -each[2]
-            )
-            is_knn = side == _VECTOR and b"RADIUS" not in self._numbers
-            count = min(self._numbers[b"WINDOW"], self._numbers[b"K" if is_knn else b"WINDOW"])
-            for rank, (_, key, score, row) in enumerate(ranked[: int(count)], 1):
+            for rank, (key, score, row) in enumerate(self._ranking(side, parts), 1):
                 share = weight * score if self._is_linear else 1 / (self._numbers[b"CONSTANT"] + rank)
                 combined[key] = combined.get(key, 0.0) + share
                 rows[key] = rows.get(key, row) | (

@@ -87,7 +87,9 @@ class Query:
     def tree(self, index: Index) -> nodes.Node:
         """The parsed query with its filters, stems, sounds and synonyms. Raises CommandError."""
         definition = index.definition
-        language = language_of(self.language, "No such language") if self.language else definition.language
+        language = definition.language
+        if self.language:
+            language = language_of(self.language, "No such language", index.settings.version)
         stop_words = frozenset[bytes]() if b"NOSTOPWORDS" in self.flags else definition.stop_words
         context = Context(definition, self.dialect, self.parameters, stop_words, index.settings.is_redis_8)
         root = parse_query(self.text, context)

@@ -7,9 +7,18 @@ from typing import Final
 
 from pyredis_cluster.modules.search.arguments import Arguments, bad
 from pyredis_cluster.modules.search.pipeline.budget import Budget
+from pyredis_cluster.modules.search.pipeline.collecting import parse_collect
 from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS, Expression, parse_expression
-from pyredis_cluster.modules.search.pipeline.reducers import parse_reducer
-from pyredis_cluster.modules.search.pipeline.steps import DEFAULT_LIMIT, Apply, Arrange, Filter, Group, Step
+from pyredis_cluster.modules.search.pipeline.reducers import Reducer, parse_reducer
+from pyredis_cluster.modules.search.pipeline.steps import (
+    DEFAULT_LIMIT,
+    Apply,
+    Arrange,
+    Filter,
+    Group,
+    Step,
+    sort_keys_in,
+)
 from pyredis_cluster.modules.search.pipeline.values import Row
 from pyredis_cluster.modules.search.query.scoring import terms_that_found
 from pyredis_cluster.modules.search.requests.loading import Loader, Wanted, wanted_in
@@ -17,6 +26,7 @@ from pyredis_cluster.modules.search.requests.options import Found, Query, take_l
 from pyredis_cluster.modules.search.schema.definition import Field
 from pyredis_cluster.modules.search.settings import Settings
 from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.version import has
 
 STEPS: Final = (b"LOAD", b"APPLY", b"FILTER", b"GROUPBY", b"SORTBY", b"LIMIT")
 MAX_STEPS: Final = 200
@@ -161,19 +171,21 @@ def _group(rest: Arguments, settings: Settings) -> Group:
         name = rest.take(b"AS") if rest.accept(b"AS") else generated.lower()
         if name in step.keys or name in step.reducers:
             raise CommandError(b"Property `%b` specified more than once" % name)
-        step.reducers[name] = parse_reducer(function, words, settings.is_redis_8)
+        step.reducers[name] = _reducer(function, words, settings)
     return step
+
+
+def _reducer(function: bytes, words: list[bytes], settings: Settings) -> Reducer:
+    if function.upper() != b"COLLECT" or not has(settings.version, "8.8.0"):
+        return parse_reducer(function, words, settings.is_redis_8)
+    if not settings[b"ENABLE_UNSTABLE_FEATURES"]:
+        raise CommandError("COLLECT is an unstable feature. Set search-enable-unstable-features to yes")
+    return parse_collect(words)
 
 
 def _take_order(step: Arrange, rest: Arguments) -> None:
     if step.keys:
         raise CommandError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
-    for word in rest.counted(b"SORTBY"):
-        if word.startswith(b"@"):
-            step.keys.append((word[1:], False))
-        elif word.upper() in (b"ASC", b"DESC") and step.keys:
-            step.keys[-1] = step.keys[-1][0], word.upper() == b"DESC"
-        else:
-            raise CommandError(b"MISSING ASC or DESC after sort field (%b)" % word)
+    step.keys = sort_keys_in(rest.counted(b"SORTBY"))
     if rest.accept(b"MAX"):
         step.limit = rest.integer(b"MAX") or None

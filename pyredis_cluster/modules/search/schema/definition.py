@@ -100,6 +100,8 @@ class Definition:
     language: str = LANGUAGES[0]
     score: float = 1.0
     temporary_s: int | None = None
+    indexes_all: bool = False
+    """INDEXALL, which only FT.INFO shows: every index here has the list of documents that it asks for."""
     own_stop_words: frozenset[bytes] | None = None
     flags: set[bytes] = field(default_factory=set)
     fields: dict[bytes, Field] = field(default_factory=dict)
@@ -131,6 +133,8 @@ class Definition:
         ]
         if self.temporary_s is not None:
             words += [b"TEMPORARY", b"%d" % self.temporary_s]
+        if self.indexes_all:
+            words += [b"INDEXALL", b"ENABLE"]
         if self.own_stop_words is not None:
             words += [b"STOPWORDS", b"%d" % len(self.own_stop_words), *sorted(self.own_stop_words)]
         return [*words, b"SCHEMA", *[word for each in self.fields.values() for word in each.words()]]

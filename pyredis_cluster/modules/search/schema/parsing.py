@@ -60,16 +60,18 @@ def parse_definition(words: Sequence[bytes], version: Version) -> Definition:
     while not rest.accept(b"SCHEMA"):
         if not rest:
             raise CommandError("No schema found")
-        _take_option(definition, rest)
+        _take_option(definition, rest, version)
     if not rest:
         raise CommandError("Fields arguments are missing")
     definition.fields = parse_fields(definition, rest, version)
     return definition
 
 
-def language_of(name: bytes, error: str) -> str:
+def language_of(name: bytes, error: str, version: Version) -> str:
     """The language with this name, in any case. Another name gets the error `error`."""
     language = name.decode("latin-1").lower()
+    if language in ("malay", "tagalog") and has(version, "8.10.0"):
+        raise unsupported(f"LANGUAGE {language}")
     if language not in LANGUAGES:
         raise CommandError(error)
     if language == "chinese":
@@ -77,7 +79,7 @@ def language_of(name: bytes, error: str) -> str:
     return language
 
 
-def _take_option(definition: Definition, rest: Arguments) -> None:
+def _take_option(definition: Definition, rest: Arguments, version: Version) -> None:
     word = rest.take(b"")
     match option := word.upper():
         case b"ON":
@@ -88,7 +90,7 @@ def _take_option(definition: Definition, rest: Arguments) -> None:
         case b"PREFIX":
             definition.prefixes = tuple(rest.counted(option)) or (b"",)
         case b"LANGUAGE":
-            definition.language = language_of(rest.take(option), "Invalid language")
+            definition.language = language_of(rest.take(option), "Invalid language", version)
         case b"SCORE":
             score = float_of_any_size(rest.take(option))
             if score is None or not 0 <= score <= 1:
@@ -96,6 +98,11 @@ def _take_option(definition: Definition, rest: Arguments) -> None:
             definition.score = score
         case b"TEMPORARY":
             definition.temporary_s = rest.integer(option)
+        case b"INDEXALL" if has(version, "8.0.0"):
+            choice = rest.take(option).upper()
+            if choice not in (b"ENABLE", b"DISABLE"):
+                raise bad(option, UNKNOWN)
+            definition.indexes_all = choice == b"ENABLE"
         case b"STOPWORDS":
             definition.own_stop_words = frozenset(each.lower() for each in rest.counted(option))
         case _ if option in KEYED_OPTIONS:

@@ -8,7 +8,8 @@
 
 Texts end with a NUL byte, except stop words. A list begins with its length, and an optional text with 0 or 1.
 The layout was found by comparing files of the real module. It has no place for the options of SVS-VAMANA, so
-such a field gets an algorithm number of our own. Functions that read raise ValueError.
+such a field gets an algorithm number of our own, and INDEXALL a flag of our own.
+Functions that read raise ValueError.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ _ABSENT: Final = {b"NOOFFSETS": 0x1, b"NOFIELDS": 0x2, b"NOFREQS": 0x10, b"NOHL"
 """The bit that each of these options clears."""
 _PRESENT: Final = {b"MAXTEXTFIELDS": 0x80, b"SKIPINITIALSCAN": 0x1000}
 _STOP_WORDS, _SYNONYMS, _TEMPORARY, _ALIASED, _NON_EMPTY = 0x8, 0x100, 0x200, 0x4000, 0x80000
+_INDEXES_ALL: Final = 1 << 30
 _IMPLIED: Final = {
     b"PHONETIC": 0x400,
     Kind.VECTOR: 0x8000,
@@ -117,6 +119,7 @@ def _index_flags(definition: Definition) -> int:
         _STOP_WORDS: definition.own_stop_words is not None,
         _SYNONYMS: bool(definition.synonyms),
         _TEMPORARY: definition.temporary_s is not None,
+        _INDEXES_ALL: definition.indexes_all,
         _ALIASED: any(field.path != field.name for field in fields),
         _NON_EMPTY: any(b"INDEXEMPTY" not in field.flags for field in strings),
         **{bit: flag not in definition.flags for flag, bit in _ABSENT.items()},
@@ -173,6 +176,7 @@ def _read_index(fields: Fields) -> Definition:
     definition, flags = Definition(_text(fields)), fields.number()
     definition.flags = {flag for flag, bit in _ABSENT.items() if not flags & bit}
     definition.flags |= {flag for flag, bit in _PRESENT.items() if flags & bit}
+    definition.indexes_all = bool(flags & _INDEXES_ALL)
     definition.fields = {each.name: each for each in [_read_field(fields) for _ in range(fields.number())]}
     definition.is_json = _text(fields) == b"JSON"
     definition.prefixes = tuple(_texts(fields))
