@@ -1,4 +1,4 @@
-"""The commands of modules have the ACL categories of Redis 8's command reference, and none before."""
+"""The commands of modules have the ACL categories of Redis 8's command reference."""
 
 import pytest
 
@@ -33,10 +33,11 @@ def test_redis_8_has_the_documented_categories(version):
         assert '"FT.SEARCH"' in notation(talk.ask("ACL", "CAT", "search"))
 
 
-def test_redis_stack_has_no_categories():
+def test_redis_stack_has_only_the_category_that_stored_users_may_name():
     with Server(redis_version="7.4", modules="all") as server, Talk(server.port) as talk:
         for name in DOCUMENTED:
-            assert categories_of(talk, name) == set(), name
+            expected = {"@search"} if name.startswith("FT.") else set()
+            assert categories_of(talk, name) == expected, name
 
 
 def test_reading_and_writing_does_not_include_managing_indexes():

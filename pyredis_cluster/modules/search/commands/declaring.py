@@ -46,16 +46,19 @@ from pyredis_cluster.version import has, version
 
 
 class _SearchCommands(ModuleCommands):
-    """Declares commands with upper-case names, and with ACL categories only as Redis 8."""
+    """Declares commands with upper-case names, and with general ACL categories only as Redis 8.
+
+    They are always in @search, because the ACL files of our earlier releases may name it.
+    """
 
     def _store(self, command: Command) -> None:
         super()._store(replace(command, name=command.name.upper(), categories=Category(0)))
         since = max(Search.since, command.since, key=version)
         general = general_categories(CATEGORIES, command.name, command.flags)
-        self.since(since, command.name, categories=general, module_categories=(b"search",))
+        self.since(since, command.name, categories=general)
 
 
-commands = _SearchCommands(Search.name)
+commands = _SearchCommands(Search.name, categories=(b"search",))
 
 PartOf = Callable[[Call, list[bytes]], Any]
 Merge = Callable[[Call, list[bytes], list[Any]], Reply]
