@@ -99,7 +99,7 @@ class AwaitableServer(RemoteServer, AwaitableNode):
     """The handle of a `Server`, which the fixture `async_redis_server` gives."""
 
     async def reset(self) -> None:
-        """Return to the state after the start: a primary without data, with its original configuration."""
+        """Return to the state after the start: a primary with its original data and configuration."""
         await self._thread.wait(self._node.reset())
 
 
@@ -257,7 +257,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         await self._thread.wait(self._cluster.restore(snapshot))
 
     async def reset(self) -> None:
-        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+        """Return to the state after the start: the original nodes, roles, slots and data, without faults.
 
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
@@ -335,7 +335,7 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         await self._thread.wait(self._group.restore(snapshot))
 
     async def reset(self) -> None:
-        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+        """Return to the state after the start: the original nodes, roles, slots and data, without faults.
 
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.

@@ -99,7 +99,7 @@ class BlockingServer(RemoteServer, BlockingNode):
     """The handle of a `Server`, which the fixture `redis_server` gives."""
 
     def reset(self) -> None:
-        """Return to the state after the start: a primary without data, with its original configuration."""
+        """Return to the state after the start: a primary with its original data and configuration."""
         self._thread.run(self._node.reset())
 
 
@@ -251,7 +251,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         self._thread.run(self._cluster.restore(snapshot))
 
     def reset(self) -> None:
-        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+        """Return to the state after the start: the original nodes, roles, slots and data, without faults.
 
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
@@ -329,7 +329,7 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         self._thread.run(self._group.restore(snapshot))
 
     def reset(self) -> None:
-        """Return to the state after the start: the original nodes, roles and slots, without data and faults.
+        """Return to the state after the start: the original nodes, roles, slots and data, without faults.
 
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
