@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.execution.gate import redirection_to_primary
 from pyredis_cluster.keyspace.keyspace import UNSETTLED
@@ -181,6 +182,15 @@ class Blocking:
     def _retry(self, blocked: Blocked) -> None:
         for place in blocked.places:
             self.signal(*place)
+        self._serve_alone()
+
+    def loading_ended(self) -> None:
+        """Serve the clients whose keys became ready while data was loaded, after the running command."""
+        if self._ready:
+            self._server.host.call_later(0, self._serve_alone)
+
+    def _serve_alone(self) -> None:
+        self._server.keyspace.unsettled = UNSETTLED
         self._server.settle_alone()
         self._server.flush_outboxes()
 
@@ -218,10 +228,10 @@ class Blocking:
     def serve(self) -> None:
         """For each ready key, let the clients that wait for it run their requests again, longest wait first.
 
-        Does nothing if another call of `serve` is running, or if `is_held` is set because a script is paused
-        in the middle of its changes.
+        Does nothing if another call of `serve` is running, while data is loaded, or if `is_held` is set
+        because a script is paused in the middle of its changes.
         """
-        if self._is_serving or self.is_held:
+        if self._is_serving or self.is_held or self._server.gate & GATE_LOADING:
             return
         self._is_serving = True
         if self._ready and self.not_before_ms:

@@ -438,6 +438,7 @@ class Loading:
             state.eviction.count_anew()
         state.set_gate(GATE_LOADING | GATE_ASYNC_LOADING, False)
         state.expiry.is_held = False
+        state.blocking.loading_ended()
 
     def _loaded(self, sink: KeyspaceSink, reader: RdbReader, *, keeps_libraries: bool = False) -> None:
         log = self._server.log

@@ -517,3 +517,16 @@ async def test_no_key_expires_while_the_file_is_replayed(disk: SimulatedDisk) ->
         assert await client.read() == b"+OK\r\n"
         assert await client.call("GET", "kept") == b"$1\r\nv\r\n"
         await until(lambda: keyspace.expired_keys == 1)
+
+
+async def test_blocked_clients_are_only_served_after_the_file_is_replayed(disk: SimulatedDisk) -> None:
+    async with (
+        serving(disk=disk, appendonly=True, appendfilename="a") as server,
+        peer(server) as client,
+        peer(server) as blocked,
+    ):
+        blocked.send(encode_request(b"BLPOP", b"l", b"0"))
+        await until(lambda: server.state.blocking.sessions)
+        put(disk, incr=encode_requests([[b"RPUSH", b"l", b"a", b"b"], [b"LPOP", b"l"]]))
+        assert await client.call("DEBUG", "LOADAOF") == b"+OK\r\n"
+        assert await blocked.read() == b"*2\r\n$1\r\nl\r\n$1\r\nb\r\n"
