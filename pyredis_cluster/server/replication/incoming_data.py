@@ -270,6 +270,7 @@ class IncomingData:
                 self._done(None)
             else:
                 self._loaded()
+                self._serve_blocked_clients()
 
         server.loading.begin(
             data,
@@ -304,6 +305,13 @@ class IncomingData:
         state.local_expiry.forget_all()
         if state.maxmemory:
             state.eviction.count_anew()
+
+    def _serve_blocked_clients(self) -> None:
+        """As in Redis, swapped databases wake blocked clients, but other kinds of full sync do not."""
+        state = self._server.state
+        for database in state.keyspace.databases:
+            state.blocking.signal_database(database.index)
+        state.settle_alone()
 
     def _make_way(self) -> None:
         """Stop everything that uses the old dataset: the AOF, a running snapshot, and partial syncs."""

@@ -413,3 +413,17 @@ def test_the_aof_is_not_begun_in_the_midst_of_data() -> None:
         assert await client.call("DBSIZE") == b":50\r\n"
 
     run(scenario)
+
+
+def test_swapped_databases_wake_blocked_readers() -> None:
+    async def scenario(world: World) -> None:
+        primary = Primary(world)
+        client = await world.peer(await world.serve(repl_diskless_load="swapdb"))
+        await client.call("REPLICAOF", ADDRESS, 6379)
+        client.send("XREAD", "BLOCK", 1000, "STREAMS", "s", 0)
+        link = await primary.accept()
+        await link.until_psync()
+        link.full_resync(rdb("XADD s 1-1 f v"))
+        assert b"1-1" in await client.frame()
+
+    run(scenario)
