@@ -257,3 +257,18 @@ def test_older_versions(version: str) -> None:
     for request, expected in OLDER[version]:
         reply = harness.run(request)
         assert (str(reply) if isinstance(expected, Error) else reply) == expected, request
+
+
+@pytest.mark.parametrize(("version", "effects"), [("8.6", []), ("8.8", [b"XGROUP CREATECONSUMER s g c"])])
+def test_replicas_learn_of_an_idle_consumer_since_8_8(version, effects):
+    server = Harness(redis_version=version)
+    server.run("XGROUP CREATE s g $ MKSTREAM")
+    assert server.propagated("XREADGROUP GROUP g c STREAMS s >") == effects
+
+
+@pytest.mark.parametrize("claim", ["XCLAIM s g c 0 1-0", "XAUTOCLAIM s g c 0 0"])
+def test_claiming_a_released_and_deleted_entry_propagates_an_acknowledgement(claim):
+    server = Harness(redis_version="8.8")
+    for line in ("XADD s 1 f v", "XGROUP CREATE s g 0", "XNACK s g FAIL IDS 1 1 FORCE", "XDEL s 1"):
+        server.run(line)
+    assert server.propagated(claim) == [b"XACK s g 1-0"]

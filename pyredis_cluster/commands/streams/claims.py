@@ -5,7 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import islice
 
-from pyredis_cluster.commands.streams.effects import count_delivery, propagate_claim, propagate_last_id
+from pyredis_cluster.commands.streams.effects import (
+    count_delivery,
+    drop_deleted,
+    propagate_claim,
+    propagate_last_id,
+)
 from pyredis_cluster.commands.streams.entries import streams
 from pyredis_cluster.commands.streams.groups import consumer_of
 from pyredis_cluster.commands.streams.ids import parse_end, parse_id, parse_start
@@ -203,9 +208,9 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
         entry = group.pending.get(entry_id)
         if entry_id not in stream:
             if entry is not None:
-                propagate_claim(call, key, argv[2], group.last_id, text, entry)
-                group.forget(entry_id)
-                is_last_id_new = False
+                if entry_id not in group.released:
+                    is_last_id_new = False
+                drop_deleted(call, key, argv[2], group, entry_id, text)
                 call.keyspace.dirty += 1
             continue
         if entry is None:
@@ -298,8 +303,7 @@ def xautoclaim(call: Call, argv: list[bytes]) -> Reply:
     for entry_id, entry in islice(pending, count * _LOOKED_AT_PER_CLAIM):
         text = id_text(entry_id)
         if entry_id not in stream:
-            propagate_claim(call, key, argv[2], group.last_id, text, entry)
-            group.forget(entry_id)
+            drop_deleted(call, key, argv[2], group, entry_id, text)
             deleted.append(text)
         elif (
             min_idle_ms > 0

@@ -39,6 +39,17 @@ def propagate_claim(
     )
 
 
+def drop_deleted(
+    call: Call, key: bytes, name: bytes, group: StreamGroup, entry_id: StreamId, text: bytes
+) -> None:
+    """Remove a pending entry that is no longer in the stream, also on replicas. `text` is its id."""
+    if entry_id in group.released:
+        call.propagate(b"XACK", key, name, text)  # XCLAIM would need a consumer.
+    else:
+        propagate_claim(call, key, name, group.last_id, text, group.pending[entry_id])
+    group.forget(entry_id)
+
+
 def propagate_last_id(call: Call, key: bytes, name: bytes, group: StreamGroup) -> None:
     """Propagate an XGROUP SETID, which tells replicas how far the group `name` has read.
 

@@ -35,7 +35,8 @@ _VALKEY_8_1 = ReadRules(scripts_may_block=True, propagates_counter=True)
 _VALKEY_8_0 = replace(_VALKEY_8_1, count_as_read=Stream.count_as_read)
 _REDIS_7_4 = replace(_VALKEY_8_1, history_is_change=False)
 _REDIS_8_4 = replace(_REDIS_7_4, has_claim=True, claims_advance=False)
-_REDIS_8_10 = replace(_REDIS_8_4, has_caps=True)
+_REDIS_8_8 = replace(_REDIS_8_4, propagates_consumers=True)
+_REDIS_8_10 = replace(_REDIS_8_8, has_caps=True)
 
 _LastId = Callable[[Stream], StreamId]
 
@@ -105,6 +106,7 @@ streams.since(
     syntax="(group-block=GROUP group:string consumer:string) "
     + READ_SYNTAX.format("[CLAIM min-idle-time:integer] [NOACK] "),
 )(partial(_xreadgroup, _REDIS_8_4))
+streams.since("8.8.0", "XREADGROUP")(partial(_xreadgroup, _REDIS_8_8))
 
 _CAPPED_SYNTAX = READ_SYNTAX.replace(
     "[BLOCK", "[MAXCOUNT maxcount:integer@8.10.0] [MAXSIZE maxsize:integer@8.10.0] [BLOCK"

@@ -52,6 +52,8 @@ class ReadRules:
     """Whether replicas are told how many entries a group has read, even without NOACK."""
     claims_advance: bool = True
     """Whether the XCLAIM that is propagated for a new entry also advances the group's last id."""
+    propagates_consumers: bool = False
+    """Whether replicas are told of every new consumer, even if it gets no entries and lacks NOACK."""
     count_as_read: Callable[[Stream, StreamGroup, list[StreamId]], None] = count_as_read
 
 
@@ -185,9 +187,10 @@ def xreadgroup(
         # Count a second keyspace hit, because Redis looks up each key twice.
         keyspace.hits += 1
         consumer = group.consumers.get(options.consumer)
+        is_new = consumer is None
         if consumer is None:
             consumer = consumer_of(call, key, group, options.consumer)
-            if options.is_acknowledged:
+            if options.is_acknowledged and not rules.propagates_consumers:
                 call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
         consumer.seen_ms = keyspace.now_ms
         if options.caps is not None and options.caps.are_reached:
@@ -198,6 +201,8 @@ def xreadgroup(
         elif entries := (read or read_new)(call, rules, options, key, stream, group, consumer):
             found.append((key, entries))
             keyspace.dirty += 1
+        if is_new and rules.propagates_consumers and (options.is_acknowledged or not consumer.pending):
+            call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
     if keyspace.propagate is not None:
         # Do not propagate XREADGROUP itself: its effects were already propagated as XCLAIM and XGROUP.
         call.propagate_nothing()
