@@ -1,8 +1,7 @@
 """Writes a dataset as commands: the base of a rewritten AOF if `aof-use-rdb-preamble` is off.
 
-A large value is split into several commands of 64 elements each. A stream is written as one RESTORE, which
-includes its consumer groups. A hash with fields that expire is also written as a RESTORE, unless this server
-has the command HPEXPIREAT.
+A large value is split into several commands of 64 elements each. A hash with fields that expire is written as
+a RESTORE, unless this server has the command HPEXPIREAT.
 
 Source: rewriteAppendOnlyFileRio of Redis 7.2.
 """
@@ -13,16 +12,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, cast
 
+from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.array import Array
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
 from pyredis_cluster.keyspace.types.set import Set
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
+from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
+from pyredis_cluster.persistence.aof.stream_commands import stream_commands
 from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.command_stream import Request, encode_request, encode_requests
+from pyredis_cluster.version import DEFAULT, Version
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
@@ -30,6 +33,7 @@ if TYPE_CHECKING:
 
 ITEMS_PER_COMMAND: Final = 64
 COMMANDS_PER_PIECE: Final = 16
+_MOST_RESTORED_ITEMS: Final = 512
 
 
 def timestamp(unix_s: int) -> bytes:
@@ -46,11 +50,16 @@ class CommandsFormat:
         *,
         unix_s: int | None = None,
         of_modules: Sequence[list[bytes]] = (),
+        version: Version = DEFAULT,
+        limits: EncodingLimits | None = None,
     ) -> None:
         """`functions` are the sources of function libraries. `unix_s` is written as a timestamp, if given.
 
-        `of_modules` are the requests that restore the state of modules apart from the keys.
+        `of_modules` are the requests that restore the state of modules apart from the keys. `version` and
+        `limits` are those of the server.
         """
+        self._version = version
+        self._limits = limits or EncodingLimits()
         self._of_modules = of_modules
         self._functions = functions
         self._unix_s = unix_s
@@ -67,23 +76,46 @@ class CommandsFormat:
 
     def entry(self, key: bytes, value: Value, expire_ms: int | None) -> bytes:
         """The commands that create one key. Raises TypeError if the value has an unknown type."""
-        return encode_requests(_commands(key, value, expire_ms))
+        return encode_requests(self._requests(key, value, expire_ms))
 
     def entry_pieces(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[bytes]:
         """The commands that create a key with a large value, a few commands at a time.
 
         Between two of these pieces, the server can run requests of clients.
         """
-        requests = _commands(key, value, expire_ms)
-        while some := list(islice(requests, COMMANDS_PER_PIECE)):
-            yield encode_requests(some)
+        if isinstance(value, Stream):
+            value = value.copy()  # See `Value.may_change_while_encoded`.
+        return _in_pieces(self._requests(key, value, expire_ms))
 
     def end(self) -> bytes:
         """Return no bytes, because the format has no end mark."""
         return b""
 
+    def _requests(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[Request]:
+        if isinstance(value, Stream):
+            yield from stream_commands(key, value, self._version, self._limits)
+        else:
+            yield from _commands(key, value)
+        if expire_ms is not None:
+            yield [b"PEXPIREAT", key, b"%d" % expire_ms]
 
-def _commands(key: bytes, value: Value, expire_ms: int | None) -> Iterator[Request]:
+
+class RestoringFormat(CommandsFormat):
+    """The snapshot of Redis's atomic slot migration: a RESTORE for all but strings and large values."""
+
+    def _requests(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[Request]:
+        if isinstance(value, String) or len(value) > _MOST_RESTORED_ITEMS:
+            yield from super()._requests(key, value, expire_ms)
+        else:
+            yield [b"RESTORE", key, b"%d" % (expire_ms or 0), dump_payload(value), b"ABSTTL"]
+
+
+def _in_pieces(requests: Iterator[Request]) -> Iterator[bytes]:
+    while some := list(islice(requests, COMMANDS_PER_PIECE)):
+        yield encode_requests(some)
+
+
+def _commands(key: bytes, value: Value) -> Iterator[Request]:
     if isinstance(value, String):
         yield [b"SET", key, bytes(value.data)]
     elif isinstance(value, List):
@@ -106,8 +138,6 @@ def _commands(key: bytes, value: Value, expire_ms: int | None) -> Iterator[Reque
         yield from commands
     else:
         yield [b"RESTORE", key, b"0", dump_payload(value)]
-    if expire_ms is not None:
-        yield [b"PEXPIREAT", key, b"%d" % expire_ms]
 
 
 def _only_keeps_times(value: Hash) -> bool:

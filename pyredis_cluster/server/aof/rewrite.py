@@ -223,7 +223,11 @@ class Rewriter:
             return RdbSnapshot(state.keyspace, server.persistence.options(aof_base=True))
         unix_s = state.unix_ns() // 1_000_000_000 if config.flag("aof-timestamp-enabled") else None
         form = CommandsFormat(
-            state.function_libraries, unix_s=unix_s, of_modules=state.modules.restoring_requests()
+            state.function_libraries,
+            unix_s=unix_s,
+            of_modules=state.modules.restoring_requests(),
+            version=state.version,
+            limits=state.keyspace.limits,
         )
         return Snapshot(state.keyspace, form)
 

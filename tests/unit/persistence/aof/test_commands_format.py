@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.set import Set
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
-from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.timed_hash import TimedHash
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.persistence.aof.commands_format import CommandsFormat
+from pyredis_cluster.persistence.aof.commands_format import CommandsFormat, RestoringFormat
 from pyredis_cluster.persistence.aof.stream import CommandReader, Request
-from pyredis_cluster.persistence.rdb.dump import dump_payload
 from pyredis_cluster.protocol.command_stream import encode_request
+from tests.support.inprocess import Harness
 
 _LIMITS = EncodingLimits()
 
@@ -58,8 +59,6 @@ def test_scores_keep_all_digits() -> None:
 
 
 def test_what_no_command_makes_is_restored() -> None:
-    stream = Stream()
-    assert _commands(stream) == [[b"RESTORE", b"k", b"0", dump_payload(stream)]]
     timed = TimedHash.with_times({b"f": b"value", b"g": b"value"}, {b"f": 4_000_000_000_000})
     assert _commands(timed)[0][0] == b"RESTORE"
     timed.start_expiring(_LIMITS)
@@ -67,3 +66,28 @@ def test_what_no_command_makes_is_restored() -> None:
         [b"HMSET", b"k", b"f", b"value", b"g", b"value"],
         [b"HPEXPIREAT", b"k", b"4000000000000", b"FIELDS", b"1", b"f"],
     ]
+
+
+@pytest.mark.parametrize(("length", "command"), [(512, b"RESTORE"), (513, b"RPUSH")])
+def test_a_migration_of_redis_restores_small_values(length: int, command: bytes) -> None:
+    data = RestoringFormat().entry(b"k", List.build([b"x"] * length, -2), None)
+    assert CommandReader(data).read(1 << 20)[0][0] == command
+
+
+@pytest.mark.parametrize("version", ["6.2", "7.2", "8.8"])
+def test_commands_create_a_stream_as_it_was_when_they_were_requested(version: str) -> None:
+    server = Harness(redis_version=version)
+    lines = ["XADD s 1 f v", "XADD s 2 f v", "XADD s 3 f v", "XDEL s 3", "XGROUP CREATE s g 0"]
+    lines += ["XREADGROUP GROUP g busy STREAMS s >", "XGROUP CREATECONSUMER s g idle"]
+    if version == "8.8":
+        lines += ["XNACK s g FATAL IDS 1 2", "XCFGSET s IDMP-MAXSIZE 7", "XADD s IDMP p i * f v"]
+    for line in lines:
+        server.run(line)
+    expected = server.run("XINFO STREAM s FULL")
+    keyspace = server.state.keyspace
+    form = CommandsFormat(version=server.state.version, limits=keyspace.limits)
+    pieces = form.entry_pieces(b"copy", keyspace.databases[0].values[b"s"], None)
+    server.run("XTRIM s MAXLEN 0")
+    for request in CommandReader(b"".join(pieces)).read(1 << 20):
+        server.run(b" ".join(request).decode())
+    assert server.run("XINFO STREAM copy FULL") == expected
