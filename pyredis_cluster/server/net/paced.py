@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 from typing import Final
 
 from pyredis_cluster.server.net.network import set_reading
@@ -27,6 +28,8 @@ class PacedProtocol(asyncio.Protocol, ABC):
         """Whether these events wait behind `_unread`."""
         self._has_ended = False
         self._error: Exception | None = None
+        self.on_waiting_input: Callable[[], None] | None = None
+        """Called when input has to wait for its turn, even while the server is frozen."""
         if turns.is_behind:  # The data that has waited with a new connection comes before later input.
             turns.add_newcomer(self._take_turn)
 
@@ -87,6 +90,8 @@ class PacedProtocol(asyncio.Protocol, ABC):
         wants_input = self.wants_input
         if self._is_lost or (wants_input and (self._unread or self._is_at_eof)):
             self._turns.add(self._take_turn)
+            if self.on_waiting_input is not None:
+                self.on_waiting_input()
         if self._is_reading != (wants_input and len(self._unread) < _READ_BYTES):
             self._is_reading = not self._is_reading
             set_reading(self._transport, self._is_reading)

@@ -14,6 +14,7 @@ from pyredis_cluster.server.net import outgoing
 from pyredis_cluster.server.net.network import REPLICATION
 from pyredis_cluster.server.net.outgoing import OutgoingConnection
 from pyredis_cluster.server.replication import primary_stream
+from pyredis_cluster.server.replication.blocking_read import BlockingRead
 from pyredis_cluster.server.replication.incoming_data import IncomingData
 from pyredis_cluster.server.replication.primary_stream import PrimaryStream
 from pyredis_cluster.socket_errors import reason_of
@@ -48,6 +49,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._side = side
         self._owner = owner
         self._data = IncomingData(server, self._replacing, self._hold, self._loaded)
+        self._blocking_read = BlockingRead(server)
         self._connecting: asyncio.Task[None] | None = None
         self._attempt: OutgoingConnection | None = None
         self._connection: OutgoingConnection | None = None
@@ -119,6 +121,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             self._server.work(self._lost, (reason_of(error) if error is not None else "",))
 
     def _lost(self, reason: str) -> None:
+        self._blocking_read.end()
         if not self._side.is_loading and self._data.cut():
             return
         self._side.lost(reason, self._now_s())
@@ -155,6 +158,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
         self._data.discard()
 
     def _disconnect(self) -> None:
+        self._blocking_read.end()
         if self._connecting is not None:
             self._connecting.cancel()
             self._connecting = None
@@ -199,8 +203,7 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             case effects.Disconnect():
                 self._disconnect()
             case effects.Store():
-                if not self._data.store(effect.data):
-                    self._side.failed(self._now_s())
+                self._store(effect.data)
             case effects.Prepare():
                 is_same_history = self._side.incoming_replid == self._state.replication.replid
                 if not self._data.prepare(is_same_history=is_same_history):
@@ -219,7 +222,14 @@ class PrimaryLink(outgoing.Owner, primary_stream.Owner):
             case effects.FailoverAnswered():
                 self._owner.failover_answered(is_accepted=effect.is_accepted)
 
+    def _store(self, data: bytes) -> None:
+        if not self._data.store(data):
+            self._side.failed(self._now_s())
+        elif self._connection is not None and not self._data.uses_file:
+            self._blocking_read.received(self._connection, len(data))
+
     def _load(self) -> None:
+        self._blocking_read.end()
         if self._connection is not None:
             self._connection.hold(True)
         self._data.load()

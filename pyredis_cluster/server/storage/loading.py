@@ -143,6 +143,11 @@ class Loading:
         """Whether data is being loaded piece by piece, with requests handled between the pieces."""
         return self._run is not None
 
+    @property
+    def lacks_data(self) -> bool:
+        """Whether loading cannot continue until more data arrives."""
+        return self._run is not None and self._run.is_waiting
+
     def begin(
         self,
         data: bytes | memoryview | ArrivingData,

@@ -427,3 +427,31 @@ def test_swapped_databases_wake_blocked_readers() -> None:
         assert b"1-1" in await client.frame()
 
     run(scenario)
+
+
+@pytest.mark.parametrize("end", ["data", "close", "timeout"])
+def test_a_diskless_load_without_data_blocks_the_replica(end: str) -> None:
+    async def scenario(world: World) -> None:
+        primary = Primary(world)
+        server = await world.serve(repl_diskless_load="swapdb", repl_timeout=5)
+        client = await world.peer(server)
+        await client.call("REPLICAOF", ADDRESS, 6379)
+        link = await primary.accept()
+        await link.until_psync()
+        data = rdb(*(f"SET key:{number:016} value:{number:014}" for number in range(500)))
+        link.reply(f"+FULLRESYNC {REPLID} 0")
+        link.transport.write(b"$%d\r\n%b" % (len(data), data[:-100]))
+        await asyncio.sleep(1)
+        client.send("ROLE")
+        await asyncio.sleep(1)
+        assert not client.data
+        if end == "data":
+            link.transport.write(data[-100:])
+        elif end == "close":
+            link.transport.close()
+        await asyncio.sleep(6 if end == "timeout" else 0.5)
+        assert b"slave" in client.data
+        assert not server.loading.is_active
+        assert server.state.keyspace.key_count() == (500 if end == "data" else 0)
+
+    run(scenario)
