@@ -12,7 +12,7 @@ from pyredis_cluster.execution.table import key_positions
 from pyredis_cluster.protocol.command_stream import encode_request, encode_requests
 from pyredis_cluster.protocol.reply import NO_REPLY, Push, Reply, encode
 from pyredis_cluster.protocol.slots import key_slot
-from pyredis_cluster.version import has
+from pyredis_cluster.version import has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -83,7 +83,9 @@ class SlotStatistics:
     ) -> None:
         """Count a command. As in Redis, the replies that a script gets count as output, too."""
         slot = self._slot_of(session, entry, argv)
-        if slot is None or session.obeys:
+        if slot is None:
+            return
+        if session.obeys and not self._counts_replayed(session, entry, slot):
             return
         if session.is_script:
             if "net" in self._enabled:
@@ -100,9 +102,19 @@ class SlotStatistics:
         self._bytes_in[slot] += len(encode_requests([argv])) + (_MULTI_BYTES if is_exec else 0)
         if entry.command.name == "spublish":
             self.count_shard_message(argv[1], argv[2])
-        if not is_nested:
+        if not is_nested and not session.obeys:
             replied = 0 if session.is_silent else len(encode(reply, session.resp))
             self._bytes_out[slot] += replied + self._replicated_bytes(session, argv)
+
+    def _counts_replayed(self, session: Session, entry: Entry, slot: int) -> bool:
+        """Whether a replayed command counts. Those of the AOF and of slot migrations do not."""
+        roles = self._server.replication_roles
+        if roles is None or session is not roles.session:
+            return False
+        hidden = self._server.keyspace.hidden
+        if hidden is not None and slot in hidden.slots:
+            return False
+        return entry.command.name != "exec" or is_valkey(self._server.version)
 
     def _slot_of(self, session: Session, entry: Entry, argv: list[bytes]) -> int | None:
         """The slot to which a command's statistics are attributed; None for a script that may cross slots."""

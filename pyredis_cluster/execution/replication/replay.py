@@ -12,7 +12,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.execution import gate
-from pyredis_cluster.execution.clients.gate_bits import GATE_CLOSING, GATE_MONITOR, GATE_MULTI, GATE_POSTPONED
+from pyredis_cluster.execution.clients.gate_bits import (
+    GATE_CLOSING,
+    GATE_METERED,
+    GATE_MONITOR,
+    GATE_MULTI,
+    GATE_POSTPONED,
+)
 from pyredis_cluster.execution.session import Request, Session
 from pyredis_cluster.protocol.errors import CommandError, unknown_command, wrong_arity
 
@@ -21,7 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.table import Entry
 
-_OWN_BITS = GATE_MULTI | GATE_CLOSING | GATE_MONITOR | GATE_POSTPONED
+_OWN_BITS = GATE_MULTI | GATE_CLOSING | GATE_MONITOR | GATE_METERED | GATE_POSTPONED
 
 
 class ReplaySession(Session):
@@ -50,7 +56,7 @@ class ReplaySession(Session):
         """The name of the last failed command. In a transaction, the `failed` callback only sees EXEC."""
 
     def set_gate(self, bit: int, on: bool) -> None:
-        """Set or clear a GATE_ bit if it is for MULTI, MONITOR, a pause or closing, else do nothing.
+        """Set or clear a GATE_ bit if it is for MULTI, MONITOR, statistics, a pause or closing.
 
         The other bits send requests through checks that replayed commands do not need.
         """

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Protocol
 
 from pyredis_cluster.execution import gate
-from pyredis_cluster.execution.clients.gate_bits import GATE_MONITOR
-from pyredis_cluster.execution.declarations.command import WRITE
+from pyredis_cluster.execution.clients.gate_bits import GATE_METERED, GATE_MONITOR
 from pyredis_cluster.execution.interfaces.connection import Connection
 from pyredis_cluster.execution.replication.replay import ReplaySession
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.replication.handshake import NO_OFFSET
 from pyredis_cluster.replication.stream import StreamParser
 from pyredis_cluster.server.clients.clients import format_address
+from pyredis_cluster.server.storage.disk_errors import DiskErrorPolicy
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 _STAR: Final = ord("*")
 _SHOWN_BACKLOG_BYTES: Final = 256
 _SHOWN_ERROR_BYTES: Final = 4096
-_DISK_ERROR_LOG_INTERVAL_MS: Final = 10_000
 
 
 class Owner(Protocol):
@@ -68,7 +67,7 @@ class PrimaryStream(Connection):
         self._waiting: list[bytes] = []
         """The received data from the first request that a pause holds back."""
         self._acknowledgements_due = False
-        self._disk_error_logged_ms = 0
+        self._disk_errors = DiskErrorPolicy(server)
         self.position = position
         session = self.session = ReplaySession(state, self, session_id, self._failed)
         session.call.db = state.keyspace.databases[position.database]
@@ -76,6 +75,7 @@ class PrimaryStream(Connection):
         session.local_address = format_address(connection.address("sockname"))
         session.fd = connection.descriptor()
         session.set_gate(GATE_MONITOR, bool(state.monitors.sessions))
+        session.set_gate(GATE_METERED, bool(state.meters))
         state.sessions[session_id] = session
 
     @property
@@ -118,7 +118,7 @@ class PrimaryStream(Connection):
         batch = propagation.batch
         start = len(batch)
         unlike_requests = propagation.unlike_requests
-        if state.write_stops.has_disk_error and not self._may_go_on(requests):
+        if state.write_stops.has_disk_error and not self._disk_errors.allows(requests):
             return False
         session = self.session
         commands = session.commands + len(requests)
@@ -130,25 +130,6 @@ class PrimaryStream(Connection):
             propagation.fold(start, unlike_requests, requests, wire)
         if state.maxmemory:
             state.eviction.evict_to_limit()
-        return True
-
-    def _may_go_on(self, requests: list[Request]) -> bool:
-        """Whether requests may run after a disk error. If not, the server panics.
-
-        Write commands may only run if `replica-ignore-disk-write-errors` is set.
-        """
-        state = self._state
-        entries = map(state.table.find_declared, requests)
-        if not any(entry is not None and WRITE in entry.command.flags for entry in entries):
-            return True
-        if not state.config.flag("replica-ignore-disk-write-errors"):
-            self._server.panic("Replica was unable to write command to disk.")
-            return False
-        if state.now_ms - self._disk_error_logged_ms > _DISK_ERROR_LOG_INTERVAL_MS:
-            self._disk_error_logged_ms = state.now_ms
-            self._server.log.warning(
-                "Replica is applying a command even though it is unable to write to disk."
-            )
         return True
 
     def end(self) -> None:
