@@ -23,6 +23,8 @@ _ACK_INTERVAL_MS: Final = 1000
 class Phase(Enum):
     """The current step of a migration. The values are the states in CLUSTER GETSLOTMIGRATIONS."""
 
+    QUEUED = "queued"
+    """Redis only: an import waits for the end of a client pause."""
     CONNECTING = "connecting"
     AUTHENTICATING = "reading-auth-response"
     ESTABLISHING = "reading-establish-response"
@@ -49,6 +51,8 @@ class Outcome(Enum):
 
     SUCCESS = auto()
     CANCELLED = auto()
+    INTERRUPTED = auto()
+    """Redis only: an event such as a client pause has cancelled the migration. `Job.detail` names it."""
     UNREACHABLE = auto()
     AUTH_REFUSED = auto()
     REFUSED = auto()
@@ -130,7 +134,7 @@ class Job:
         self.target = target
         self.effects: list[Action | Request] = []
         """Pending work for the server, in order: actions to perform and requests for the other node."""
-        self.phase = self.last_phase = Phase.CONNECTING
+        self.phase = self.last_phase = Phase.QUEUED
         """The current phase. `last_phase` keeps the phase in which the migration succeeded or failed."""
         self.outcome: Outcome | None = None
         self.detail = ""
@@ -174,6 +178,8 @@ class Job:
     def dial(self, opening: Request) -> None:
         """Connect to the other node, and ask it for the migration with the request `opening`."""
         self._opening = opening
+        self.phase = self.last_phase = Phase.CONNECTING
+        self.heard_ms = self._state.now_ms
         self.effects.append(Action.CONNECT)
 
     def connected(self, credentials: Sequence[bytes]) -> None:
@@ -212,7 +218,7 @@ class Job:
             if facts.may_write:
                 self.effects.append(Action.TRIM)
                 self.close()
-        elif self.phase in (Phase.TRACKING, Phase.ENDED):
+        elif self.phase in (Phase.QUEUED, Phase.TRACKING, Phase.ENDED):
             return
         elif now_ms - self.heard_ms > limits.silence_ms:
             self.abort(Outcome.SILENCE)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
 from pyredis_cluster.cluster.migration.exporting import Export
@@ -35,8 +35,12 @@ class Migrations(ABC):
     """The flags of a migration's connection in CLIENT LIST."""
     sends_functions: bool
     """Whether the target gets the function libraries of the source."""
+    trims_while_paused: bool
+    """Whether the source deletes the moved keys even during a client pause."""
 
-    def __init__(self, state: ClusterState, config: Config) -> None:
+    def __init__(self, state: ClusterState, config: Config, is_paused: Callable[[], bool]) -> None:
+        """`is_paused` tells whether the server's writes are paused."""
+        self._is_paused = is_paused
         self._state = state
         self._config = config
         self.jobs: list[Job] = []
@@ -83,8 +87,10 @@ class Migrations(ABC):
             if job.phase is Phase.TRACKING:
                 if is_primary:
                     job.end(Outcome.PROMOTED)
-            elif is_primary or isinstance(job, Export):
+            elif isinstance(job, Export):
                 job.review()
+            elif is_primary:
+                self._review_import(job)
             else:
                 # This node has become a replica during an import, so it must not delete the imported keys
                 # itself. The new primary deletes them, and then reports that the migration has ended.
@@ -119,6 +125,14 @@ class Migrations(ABC):
         job = Tracked(self._state, name, ranges, source, target)
         job.is_import = is_import
         self._add(job).begin()
+
+    @abstractmethod
+    def _review_import(self, job: Job) -> None:
+        """End an import of this primary if a change of slot ownership has made it obsolete."""
+
+    @abstractmethod
+    def interrupt(self, cause: str) -> None:
+        """Act on an event that cancels the task of Redis, but no migration of Valkey."""
 
     @abstractmethod
     def limits(self) -> Limits:

@@ -9,7 +9,7 @@ our own, which Redis refuses before anything has changed:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 _RETRY_MS: Final = 1000
 _STATES: Final[Mapping[Phase, tuple[str, str]]] = {
+    Phase.QUEUED: ("none", "none"),
     Phase.CONNECTING: ("connecting", "none"),
     Phase.AUTHENTICATING: ("auth-reply", "none"),
     Phase.ESTABLISHING: ("syncslots-reply", "none"),
@@ -50,6 +51,7 @@ _STATES: Final[Mapping[Phase, tuple[str, str]]] = {
 """For each phase, Redis's state of the task and of the connection that carries the snapshot."""
 _CANCELLATIONS: Final[Mapping[Outcome | None, str]] = {
     Outcome.CANCELLED: "user request",
+    Outcome.INTERRUPTED: "",
     Outcome.FLUSHED: "flushall",
     Outcome.OWNER_CHANGED: "slots configuration updated",
     Outcome.DEMOTED: "switching to replica",
@@ -65,7 +67,6 @@ _FAILURES: Final[Mapping[Outcome | None, str]] = {
     Outcome.UNEXPECTED: "Unexpected message from the other node",
     Outcome.SNAPSHOT_FAILED: "Failed to send the snapshot",
     Outcome.COMMAND_FAILED: "Failed to run a command of the source: ",
-    Outcome.OUT_OF_MEMORY: "The keys do not fit into maxmemory",
     Outcome.PAUSE_TIMEOUT: "Server paused timeout",
     Outcome.TAKEOVER_TIMEOUT: "Server paused timeout",
 }
@@ -100,9 +101,10 @@ class RedisMigrations(Migrations):
     import_flags = b"oI"
     export_flags = b"gI"
     sends_functions = True
+    trims_while_paused = False
 
-    def __init__(self, state: ClusterState, config: Config) -> None:
-        super().__init__(state, config)
+    def __init__(self, state: ClusterState, config: Config, is_paused: Callable[[], bool]) -> None:
+        super().__init__(state, config, is_paused)
         self._tasks: list[_Task] = []
         """The current and past migration tasks, the newest first."""
 
@@ -130,24 +132,65 @@ class RedisMigrations(Migrations):
     def tick(self) -> None:
         super().tick()
         task = self._current
-        if task is None or task.job.phase is not Phase.ENDED or not task.job.is_import:
+        if task is None or not task.job.is_import:
             return
-        failed = task.job
-        if self._state.now_ms - failed.updated_ms >= _RETRY_MS:
-            task.retries += 1
-            task.error = self.message_of(failed)
-            task.job = self._attempt(failed.name, failed.ranges, failed.source)
+        job = task.job
+        if job.phase is Phase.QUEUED:
+            self._dial(job)
+        elif job.phase is Phase.ENDED and self._state.now_ms - job.updated_ms >= _RETRY_MS:
+            self._retry(task, self._attempt(job.name, job.ranges, job.source))
+
+    def _retry(self, task: _Task, attempt: Job) -> None:
+        task.retries += 1
+        task.error = self.message_of(task.job)
+        task.job = attempt
 
     def _attempt(self, name: str, ranges: Ranges, source: str) -> Job:
         job = self._add(Import(self._state, name, ranges, source, self._state.myself.node_id))
-        job.dial(sync_request(b"EXPORT", encoded(name), encoded(job.target), *range_words(ranges)))
+        self._dial(job)
         return job
+
+    def _dial(self, job: Job) -> None:
+        """Connect to the present owner of the slots, unless writes are paused."""
+        if self._is_paused():
+            return
+        try:
+            job.source = self._source_of(job.ranges)
+        except CommandError as error:
+            job.end(Outcome.INTERRUPTED, error.drop_frames().message.decode().removeprefix("ERR "))
+            return
+        job.dial(sync_request(b"EXPORT", encoded(job.name), encoded(job.target), *range_words(job.ranges)))
 
     def review(self, *, is_primary: bool) -> None:
         super().review(is_primary=is_primary)
         task = self._current
-        if task is not None and not is_primary:
+        if task is None:
+            return
+        if self._state.lookup(task.job.peer) is None:
+            self.interrupt("node deleted")
+        elif self._has_lost_slots(task.job):
+            self.interrupt(_CANCELLATIONS[Outcome.OWNER_CHANGED])
+        elif not is_primary:
             self._drop(task, _CANCELLATIONS[Outcome.DEMOTED])
+
+    def _has_lost_slots(self, job: Job) -> bool:
+        if job.is_owner(job.source):
+            return False
+        if not job.is_import:
+            return True
+        return any(self._state.slots[slot] is None for slot in slots_in(job.ranges))
+
+    def _review_import(self, job: Job) -> None:
+        """Go on until the link to the former owner fails. The next attempt uses the new owner."""
+
+    def interrupt(self, cause: str) -> None:
+        task = self._current
+        if task is None:
+            return
+        if task.job.outcome is None:
+            task.job.abort(Outcome.INTERRUPTED, cause)
+        else:
+            self._drop(task, cause)
 
     def _drop(self, task: _Task, cause: str) -> None:
         """Cancel a task whose latest attempt has failed."""
@@ -179,13 +222,18 @@ class RedisMigrations(Migrations):
             for first, last in ranges:
                 if not importing.isdisjoint(range(first, last + 1)):
                     raise CommandError(f"ERR overlapping import exists for slot range: {first}-{last}")
-        source = self._owner_of(ranges)
-        if source == self._state.myself.node_id:
-            raise CommandError("ERR this node is already the owner of the slot range")
+        source = self._source_of(ranges)
         self._make_room("new import requested", "ERR another ASM task is already in progress")
         job = self._attempt(self._state.random_id(), ranges, source)
         self._tasks.insert(0, _Task(job, job.created_ms))
         return [job.name]
+
+    def _source_of(self, ranges: Ranges) -> str:
+        """The id of the node to import the slots from. Raises CommandError if they cannot be imported now."""
+        source = self._owner_of(ranges)
+        if source == self._state.myself.node_id:
+            raise CommandError("ERR this node is already the owner of the slot range")
+        return source
 
     def _owner_of(self, ranges: Ranges) -> str:
         """The id of the node that owns the slots. Raises CommandError if they cannot be migrated now."""
@@ -241,7 +289,7 @@ class RedisMigrations(Migrations):
             b"last_error": encoded(task.error if is_dropped or job.outcome is None else self.message_of(job)),
             b"retries": task.retries,
             b"create_time": task.created_ms,
-            b"start_time": job.created_ms,
+            b"start_time": -1 if job.last_phase is Phase.QUEUED else job.created_ms,
             b"end_time": task.ended_ms or -1,
             b"write_pause_ms": job.updated_ms - job.paused_ms if is_done and job.paused_ms else 0,
         }
@@ -255,7 +303,7 @@ class RedisMigrations(Migrations):
 
     def message_of(self, job: Job) -> str:
         if job.outcome in _CANCELLATIONS:
-            text = f"Cancelled due to {_CANCELLATIONS[job.outcome]}"
+            text = f"Cancelled due to {job.detail or _CANCELLATIONS[job.outcome]}"
         elif job.outcome is Outcome.CONNECTION_LOST and not job.is_import:
             text = "Main and RDB channel clients are disconnected."
         elif job.outcome is Outcome.REFUSED and job.detail == _REFUSAL_OF_REDIS:
@@ -280,10 +328,14 @@ class RedisMigrations(Migrations):
             raise CommandError("ERR The destination node is not known to the source node")
         if self._owner_of(ranges) != state.myself.node_id:
             raise CommandError("ERR This node is not the owner of the slots")
-        self._make_room("new migration requested", "ERR Another ASM task is already in progress")
-        job = self._add(Export(state, name, ranges, state.myself.node_id, target))
-        self._tasks.insert(0, _Task(job, job.created_ms))
-        return job
+        job = Export(state, name, ranges, state.myself.node_id, target)
+        task = self._current
+        if task is not None and task.job.name == name and task.job.outcome is not None:
+            self._retry(task, job)
+        else:
+            self._make_room("new migration requested", "ERR Another ASM task is already in progress")
+            self._tasks.insert(0, _Task(job, job.created_ms))
+        return self._add(job)
 
     # Methods that pass the state of migrations to and from the replication stream and snapshots
 

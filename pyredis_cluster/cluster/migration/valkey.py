@@ -6,7 +6,7 @@ Source: cluster_migrateslots.c of Valkey 9.1, for the texts and the order of che
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -71,9 +71,10 @@ class ValkeyMigrations(Migrations):
     import_flags = b"i"
     export_flags = b"E"
     sends_functions = False
+    trims_while_paused = True
 
-    def __init__(self, state: ClusterState, config: Config) -> None:
-        super().__init__(state, config)
+    def __init__(self, state: ClusterState, config: Config, is_paused: Callable[[], bool]) -> None:
+        super().__init__(state, config, is_paused)
         self._log: dict[str, Job] = {}
         """The running and the latest ended jobs by name, the oldest first."""
 
@@ -90,6 +91,12 @@ class ValkeyMigrations(Migrations):
         self._log[job.name] = job
         self._shorten_log()
         return super()._add(job)
+
+    def _review_import(self, job: Job) -> None:
+        job.review()
+
+    def interrupt(self, cause: str) -> None:
+        """Let the migrations go on."""
 
     def _shorten_log(self) -> None:
         excess = max(len(self._log) - self.limits().log_length, 0)

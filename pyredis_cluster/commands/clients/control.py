@@ -74,7 +74,15 @@ def client_list(call: Call, argv: list[bytes]) -> Reply:
     return Verbatim(b"".join([client_line(session) + b"\n" for session in chosen]))
 
 
+def _is_replica(session: Session) -> bool:
+    is_export_of_redis = b"g" in session.link_flags
+    return is_export_of_redis or bool(session.gate & GATE_REPLICA)
+
+
 def _is_primary(session: Session) -> bool:
+    is_import_of_redis = b"o" in session.link_flags
+    if is_import_of_redis:
+        return True
     roles = session.server.replication_roles
     return roles is not None and roles.session is session
 
@@ -87,7 +95,7 @@ def _type_filter(name: bytes) -> ClientFilter:
     if kind == b"pubsub":
         return lambda session: not session.gate & GATE_REPLICA and is_subscribed(session)
     if kind in (b"replica", b"slave"):
-        return lambda session: bool(session.gate & GATE_REPLICA)
+        return _is_replica
     if kind == b"master":
         return _is_primary
     raise CommandError(b"ERR Unknown client type '%b'" % name.partition(b"\0")[0])
@@ -261,6 +269,8 @@ def client_pause(call: Call, argv: list[bytes]) -> Reply:
     if mode not in (b"WRITE", b"ALL"):
         raise _BAD_PAUSE_MODE
     duration_ms = parse_milliseconds(argv[2], call.now_ms)
+    if call.server.slot_migrations is not None:
+        call.server.slot_migrations.interrupt("client pause requested")
     call.server.pauses.pause(duration_ms, all_commands=mode == b"ALL")
     return OK
 

@@ -10,10 +10,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeAlias, cast
 
+from pyredis_cluster.commands.arguments.scans import scan_options
 from pyredis_cluster.commands.keys.generic import generic
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import Handler, HandlerOf
 from pyredis_cluster.execution.declarations.wrappers import around
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -42,13 +44,31 @@ def _keys(rule: _Rule, older: HandlerOf[list[bytes]], call: Call, argv: list[byt
 
 
 def _scan(rule: _Rule, older: HandlerOf[tuple[bytes, list[bytes]]], call: Call, argv: list[bytes]) -> Reply:
-    page, hides = older(call, argv), rule(call)
+    page = older(call, _with_room_for_imports(call, argv))
+    hides = rule(call)
     if hides is None:
         return page
     cursor, keys = page
     visible = [key for key in keys if not hides(key_slot(key))]
     hides_all = keys and not visible and all(map(hides, call.db.occupied_slots()))
     return [b"0" if hides_all else cursor, visible]
+
+
+def _with_room_for_imports(call: Call, argv: list[bytes]) -> list[bytes]:
+    """The SCAN request with a COUNT so much higher that imported keys cause no additional calls."""
+    hidden = call.keyspace.hidden
+    total = len(call.db.values)
+    if hidden is None or not total:
+        return argv
+    try:
+        count = scan_options(argv[2:], takes_type=True)[0]
+    except CommandError as error:
+        error.drop_frames()
+        return argv  # The handler reports the errors in their order.
+    visible = total - hidden.count(call.db)
+    if not visible:
+        return argv
+    return [*argv, b"COUNT", b"%d" % (min(count, total) * total // visible)]
 
 
 def _dbsize(rule: _Rule, older: HandlerOf[int], call: Call, argv: list[bytes]) -> Reply:

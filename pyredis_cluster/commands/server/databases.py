@@ -52,7 +52,7 @@ def flushdb(call: Call, argv: list[bytes]) -> Reply:
 
     `OK`: all keys of the selected database are deleted.
     """
-    _flush(call, [call.db.index], _is_async(call, argv))
+    _flush(call, argv, [call.db.index])
     return OK
 
 
@@ -72,7 +72,7 @@ def flushall(call: Call, argv: list[bytes]) -> Reply:
 
     `OK`: all keys of all databases are deleted.
     """
-    _flush(call, range(len(call.keyspace.databases)), _is_async(call, argv))
+    _flush(call, argv, range(len(call.keyspace.databases)))
     if call.server.persistence is not None:
         call.server.persistence.all_flushed()
     return OK
@@ -123,7 +123,10 @@ def _is_async(call: Call, argv: list[bytes]) -> bool:
     return word == b"async"
 
 
-def _flush(call: Call, indexes: range | list[int], is_async: bool) -> None:
+def _flush(call: Call, argv: list[bytes], indexes: range | list[int]) -> None:
+    is_async = _is_async(call, argv)
+    if call.server.slot_migrations is not None:
+        call.server.slot_migrations.interrupt(argv[0].decode("latin-1"))
     removed = 0
     for index in indexes:
         database = call.keyspace.databases[index]

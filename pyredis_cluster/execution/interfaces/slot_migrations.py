@@ -29,6 +29,9 @@ class SlotMigrations(Protocol):
     def cancel(self, name: str | None = None) -> int:
         """Cancel the migration with this name, or all. Returns their number. Raises CommandError."""
 
+    def interrupt(self, cause: str) -> None:
+        """Cancel the task of Redis because of an event, such as a client pause. Valkey's migrations go on."""
+
     def status(self, name: str | None = None) -> list[dict[bytes, Reply]]:
         """Describe the migration with this name, or all, the newest first."""
 
@@ -54,4 +57,4 @@ class SlotMigrations(Protocol):
         """Called when owners of slots or the role of this node may have changed."""
 
     def figures(self) -> dict[str, int]:
-        """Numbers for INFO: `tasks`, `unsent_bytes`, `unapplied_bytes`, `unapplied_peak`, `snapshots`."""
+        """For INFO: `tasks`, `exports`, `unsent_bytes`, `unapplied_bytes`, `unapplied_peak`, `snapshots`."""

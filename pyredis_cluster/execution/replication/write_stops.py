@@ -58,6 +58,10 @@ class WriteStops:
         """Whether the last snapshot or the last write to the AOF has failed."""
         return self._snapshot_error is not None or self._append_only_error is not None
 
+    def refusal_of_import(self) -> CommandError | None:
+        """The error for the writes of an atomic slot migration if replicas are missing, else None."""
+        return _NO_REPLICAS if self._lacks_replicas else None
+
     def _update(self) -> None:
         stops = self.has_disk_error or self._lacks_replicas or self._is_read_only
         self._set_gate(GATE_STOP_WRITES, stops)

@@ -33,12 +33,16 @@ if TYPE_CHECKING:
 def carry_out(state: ServerState, core: ClusterCore, event: Event) -> None:
     """Apply one decision of the cluster logic to this server, for example after it has lost slots."""
     if isinstance(event, SlotsLost):
-        delete_keys(state, event.slots, propagates=core.state.settings.propagates_lost_keys)
+        hidden = state.keyspace.hidden  # An atomic migration deletes its hidden keys itself.
+        slots = tuple(slot for slot in event.slots if hidden is None or slot not in hidden.slots)
+        delete_keys(state, slots, propagates=core.state.settings.propagates_lost_keys)
     elif isinstance(event, SlotsReleased):
         state.pubsub.leave_slots(event.slots)
     elif isinstance(event, DataDropped):
         drop_data(state)
     elif isinstance(event, PauseWrites):
+        if state.slot_migrations is not None:
+            state.slot_migrations.interrupt("manual failover")
         state.pauses.pause(event.duration_ms, all_commands=False, purpose=PausePurpose.FAILOVER)
     elif isinstance(event, ResumeWrites):
         state.pauses.unpause(PausePurpose.FAILOVER)

@@ -17,8 +17,9 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.host import Timer
 
-Kind = Literal["rdb", "aof", "replication", "migration"]
-_SAVING: Final = ("rdb", "replication")
+Kind = Literal["rdb", "aof", "replication", "migration", "export"]
+"""The snapshot of an atomic slot migration is a `migration` in Valkey, and an `export` in Redis."""
+_SAVING: Final = ("rdb", "replication", "export")
 
 KILL_SIGNAL: Final = 10
 """SIGUSR1, with which Redis terminates a child process that is no longer needed."""
@@ -123,7 +124,7 @@ class BackgroundJobs:
 
     @property
     def is_saving(self) -> bool:
-        """Whether the running job writes RDB data, for a file or for replicas (a bgsave in INFO)."""
+        """Whether the running job is a bgsave in INFO: for an RDB file, replicas, or an export of Redis."""
         return self._job is not None and self._job.kind in _SAVING
 
     @property

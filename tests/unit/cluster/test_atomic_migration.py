@@ -26,12 +26,12 @@ def bench():
 
 @pytest.fixture
 def valkey(bench):
-    return ValkeyMigrations(bench.state, Harness(valkey_version="9.1").state.config)
+    return ValkeyMigrations(bench.state, Harness(valkey_version="9.1").state.config, lambda: False)
 
 
 @pytest.fixture
 def redis(bench):
-    return RedisMigrations(bench.state, Harness(redis_version="8.6").state.config)
+    return RedisMigrations(bench.state, Harness(redis_version="8.6").state.config, lambda: False)
 
 
 @pytest.fixture

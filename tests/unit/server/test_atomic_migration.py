@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slots import key_slot
 from tests.simulation.cluster import SimulatedCluster, core_of
 from tests.simulation.playing import play
@@ -129,14 +130,15 @@ async def test_hidden_keys_and_fields_only_expire_after_the_move(s):
 
 
 @scenario()
-async def test_hidden_keys_are_not_evicted_and_a_full_target_gives_up(s):
+async def test_hidden_keys_are_not_evicted_and_only_valkey_gives_up_when_full(s):
     await s.begin()
     await s.call(s.target, "SET a 1", "CONFIG SET maxmemory-policy allkeys-lru maxmemory 1", "PING")
     assert list(s.target.server.state.keyspace.databases[0].values) == [b"b"]
+    await s.call(s.target, "CONFIG SET maxmemory-policy noeviction")
     await s.call(s.source, "INCR b")
     await s.finish()
-    assert "memory" in await s.failure(s.target)
-    assert await s.call(s.source, "GET b") == b"2"
+    assert ("memory" in await s.failure(s.target)) == s.is_valkey
+    assert await s.call(s.source if s.is_valkey else s.target, "GET b") == b"2"
 
 
 @scenario()
@@ -371,8 +373,112 @@ async def test_client_list_shows_the_link_as_valkey_does(s):
 
 
 @scenario()
-async def test_a_scan_ends_at_once_if_all_keys_are_hidden(s):
+async def test_a_scan_skips_hidden_keys(s):
     await s.call(s.source, *(f"SET {{b}}{number} 1" for number in range(30)))
     await s.begin()
     assert stored(s.target) == 31
     assert await s.call(s.target, "SCAN 0") == [b"0", []]
+    await s.call(s.target, "SET a 1")
+    assert await s.call(s.target, "SCAN 0") == [b"0", [b"a"]]
+
+
+@scenario()
+async def test_without_enough_replicas_valkey_fails_and_redis_loses_the_keys(s):
+    await s.call(s.target, "CONFIG SET min-replicas-to-write 1")
+    await s.begin()
+    await s.finish()
+    assert s.cluster.owner_of(SLOT) is (s.source if s.is_valkey else s.target)
+    assert (stored(s.source), stored(s.target)) == (int(s.is_valkey), 0)
+
+
+@scenario()
+async def test_only_valkey_checks_the_permissions_of_the_source(s):
+    await s.call(s.target, "ACL SETUSER default -set")
+    await s.begin()
+    await s.finish()
+    assert await s.call(s.source if s.is_valkey else s.target, "GET b") == b"1"
+    assert bool(await s.call(s.target, "ACL LOG")) == s.is_valkey
+
+
+@scenario()
+async def test_a_target_with_a_disk_error_panics(s):
+    panics = []
+    s.target.server.panic = panics.append
+    s.target.server.state.write_stops.set_snapshot_error(CommandError("MISCONF"))
+    await s.begin()
+    assert panics == ["Replica was unable to write command to disk."]
+
+
+@scenario(REDIS, replicas=1)
+async def test_redis_goes_on_with_the_successor_of_the_source(s):
+    await s.begin()
+    await s.call(s.cluster.hosts[2], "CLUSTER FAILOVER")
+    await asyncio.sleep(2)
+    assert "due to manual failover" in await s.failure(s.source)
+    assert await s.call(s.target, "GET b") == b"1"
+
+
+@scenario(REDIS)
+async def test_a_pause_cancels_a_running_import_and_delays_a_new_one(s):
+    await s.begin()
+    await s.call(s.target, "CLIENT PAUSE 500 WRITE")
+    await s.begin()
+    assert [job[b"state"] for job in await s.jobs(s.target)] == [b"none", b"canceled"]
+    await asyncio.sleep(0.5)
+    await s.finish()
+    assert await s.call(s.target, "GET b") == b"1"
+
+
+@scenario(REDIS)
+async def test_a_paused_source_hides_the_moved_keys_and_deletes_them_later(s):
+    await s.call(s.source, "CLIENT PAUSE 900 WRITE")
+    await s.begin()
+    await s.finish()
+    assert (stored(s.source), await s.call(s.source, "DBSIZE")) == (1, 0)
+    await asyncio.sleep(0.5)
+    assert not stored(s.source)
+
+
+@scenario(REDIS)
+async def test_redis_treats_an_export_as_a_full_sync(s):
+    await s.call(s.source, "CONFIG SET rdb-key-save-delay 1000000")
+    await s.begin()
+    assert {b"rdb_bgsave_in_progress:1", b"connected_slaves:2"} <= set(
+        (await s.call(s.source, "INFO")).split()
+    )
+    assert not stored(s.target)
+    assert await s.call(s.target, "CLIENT KILL TYPE master") == 1
+    await asyncio.sleep(1.3)
+    assert [job[b"retries"] for job in await s.jobs(s.source)] == [1]
+    assert await s.call(s.source, "CLIENT KILL TYPE replica") == 1
+
+
+@scenario()
+async def test_redis_restores_a_small_stream_and_valkey_drops_its_deleted_pending_entries(s):
+    await s.call(s.source, "XADD {b}s 1 f v", "XADD {b}s 2 f v", "XGROUP CREATE {b}s g 0")
+    await s.call(s.source, "XREADGROUP GROUP g c STREAMS {b}s >", "XDEL {b}s 1", "EXPIRE {b}s 100")
+    await s.begin()
+    await s.finish()
+    assert (await s.call(s.target, "XPENDING {b}s g"))[0] == (1 if s.is_valkey else 2)
+    assert await s.call(s.target, "TTL {b}s") > 0
+
+
+@scenario(replicas=1)
+async def test_slot_statistics_of_a_replica_count_writes_but_no_imports(s):
+    client = await s.world.connect(s.replica)
+    await client.call("CONFIG", "SET", "cluster-slot-stats-enabled", "yes" if s.is_valkey else "net")
+    await s.call(s.target, "SET a 1")
+    await s.begin()
+    await s.finish()
+    for slot, size in ((key_slot(b"a"), 27), (SLOT, 0)):
+        [(_, figures)] = await client.call("CLUSTER", "SLOT-STATS", "SLOTSRANGE", slot, slot)
+        assert figures[-4:] == [b"network-bytes-in", size, b"network-bytes-out", 0]
+
+
+@scenario(replicas=1)
+async def test_a_replaced_source_of_redis_needs_a_full_sync(s):
+    successor = s.cluster.hosts[2]
+    await s.begin()
+    await s.call(successor, "CLUSTER FAILOVER TAKEOVER")
+    await asyncio.sleep(0.5)
+    assert (b"sync_partial_ok:1" if s.is_valkey else b"sync_full:1") in await s.call(successor, "INFO stats")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import chain
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.commands.cluster.migration.shared import FLAGS, REDIS, figure, migrations_of
 from pyredis_cluster.commands.info.additions import InfoAdditions
@@ -141,3 +141,14 @@ def _buffers(server: ServerState) -> Fields:
     yield "mem_cluster_slot_migration_output_buffer", figure(server, "unsent_bytes")
     yield "mem_cluster_slot_migration_input_buffer", figure(server, "unapplied_bytes")
     yield "mem_cluster_slot_migration_input_buffer_peak", figure(server, "unapplied_peak")
+
+
+@info.edit("Replication", REDIS)
+def _with_export_as_replicas(server: ServerState, fields: Fields) -> Fields:
+    """Redis counts the target as a replica, and as a second one while it gets the snapshot."""
+    added = figure(server, "exports") + figure(server, "snapshots")
+    for name, value in fields:
+        if name == "connected_slaves":
+            yield name, cast(int, value) + added
+        else:
+            yield name, value

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster.migration.job import Job, Outcome, Phase
 from pyredis_cluster.commands.clients.connection import INTERNAL_USER
+from pyredis_cluster.execution.acl.access import refusal as acl_refusal
 from pyredis_cluster.execution.clients.gate_bits import GATE_MONITOR
 from pyredis_cluster.execution.replication.replay import ReplaySession
 from pyredis_cluster.execution.table import key_positions
@@ -20,6 +21,7 @@ from pyredis_cluster.protocol.errors import CommandError, ProtocolError
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.replication.stream import StreamParser
 from pyredis_cluster.server.cluster.migration.link import Link
+from pyredis_cluster.server.storage.disk_errors import DiskErrorPolicy
 from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
@@ -68,6 +70,7 @@ class Channel:
         self._state = state = server.state
         self._job = job
         self.link = Link(wake)
+        self._disk_errors = DiskErrorPolicy(server)
         self._reply = b""
         self._parser = StreamParser()
         self._session = _LinkSession(state, self.link, state.new_session_id(), self._failed)
@@ -169,18 +172,49 @@ class Channel:
             self.link.inbox.appendleft(rest)
 
     def _apply(self, requests: list[Request]) -> None:
-        state, slots = self._state, self._job.slots
-        for request in requests:
-            if not is_for_slots(state, request, slots) and not _is_preparation(request):
-                self._failed(request, _FOREIGN)
-                return
-        self._session.apply(requests)
+        state = self._state
+        if state.write_stops.has_disk_error and not self._disk_errors.allows(requests):
+            self._job.abort(Outcome.CONNECTION_LOST)
+            return
+        # Permissions depend on the selected database, so each SELECT must run before the next check.
+        for _, group in groupby(requests, _is_preparation):
+            admitted = list(filter(self._admit, group))
+            if self._job.outcome is not None:
+                break
+            self._session.apply(admitted)
         state.deliver_effects()
-        if state.maxmemory and not state.eviction.evict_to_limit():
+        is_full = state.maxmemory and not state.eviction.evict_to_limit()
+        if is_full and is_valkey(state.version):
             self._job.abort(Outcome.OUT_OF_MEMORY)
+
+    def _admit(self, request: Request) -> bool:
+        """Whether a command of the source may run. Ends the migration if the real server would."""
+        state = self._state
+        if self._job.outcome is not None:
+            return False
+        entry = state.table.find_declared(request)
+        if entry is None or not (is_for_slots(state, request, self._job.slots) or _is_preparation(request)):
+            self._failed(request, _FOREIGN)
+            return False
+        refusal = None
+        if is_valkey(state.version) and not self._session.user.allows_everything:
+            refusal = acl_refusal(self._session, entry.command, request)
+        if refusal is None and entry.is_write:
+            refusal = state.write_stops.refusal_of_import()
+        if refusal is None:
+            return True
+        state.count_rejection(entry, refusal)
+        if is_valkey(state.version):
+            self._failed(request, refusal)
+        else:
+            self._log_failure(request, refusal)  # Redis goes on, and takes the slots without their keys.
+        return False
+
+    def _log_failure(self, request: Request, error: CommandError) -> None:
+        name = request[0][:64].decode("latin-1")
+        self._server.log.warning(f"Slot migration {self._job} cannot run the command {name!r}: {error}")
 
     def _failed(self, request: Request, error: CommandError) -> None:
         if self._job.outcome is None:
-            name = request[0][:64].decode("latin-1")
-            self._server.log.warning(f"Slot migration {self._job} cannot run the command {name!r}: {error}")
+            self._log_failure(request, error)
             self._job.abort(Outcome.COMMAND_FAILED, str(error))

@@ -52,9 +52,13 @@ class MigrationDriver(SlotMigrations):
         self._node = node
         self._cluster = node.core.state
         product = ValkeyMigrations if is_valkey(server.state.version) else RedisMigrations
-        self.migrations: Migrations = product(self._cluster, server.config)
+        self.migrations: Migrations = product(
+            self._cluster, server.config, lambda: self._state.pauses.is_active
+        )
         self.prevents_pause = self.prevents_takeover = False
         self._held: set[str] = set()
+        self._untrimmed: set[int] = set()
+        """The slots that have moved away during a client pause, and whose keys are deleted after it."""
         self._channels: dict[Job, Channel] = {}
         self._outflows: dict[Job, Outflow] = {}
         self._timer: Timer | None = None
@@ -112,6 +116,11 @@ class MigrationDriver(SlotMigrations):
         self._wake()
         return self.migrations.cancel(name)
 
+    def interrupt(self, cause: str) -> None:
+        if self.migrations.task_count:
+            self._wake()
+            self.migrations.interrupt(cause)
+
     def status(self, name: str | None = None) -> list[dict[bytes, Reply]]:
         return self.migrations.status(name)
 
@@ -164,16 +173,21 @@ class MigrationDriver(SlotMigrations):
                 # Delete the migrated keys now. Otherwise the general clean-up of lost slots would delete
                 # them, and send a keyspace event for each key.
                 self._carry_out(job)
-        if self.migrations.jobs:
+            elif job.outcome is Outcome.OWNER_CHANGED and not is_valkey(self._state.version):
+                # Redis propagates the end before it follows its successor, and so needs a full sync.
+                self._carry_out(job)
+                self._state.deliver_effects()
+        if self.migrations.jobs or self.migrations.task_count:
             self._wake()
 
     def figures(self) -> dict[str, int]:
         return {
             "tasks": self.migrations.task_count,
+            "exports": sum(not job.is_import for job in self._channels),
             "unsent_bytes": sum(job.unsent_bytes for job in self._outflows),
             "unapplied_bytes": self._unapplied_bytes(),
             "unapplied_peak": self._unapplied_peak,
-            "snapshots": int(self._server.background.kind == "migration"),
+            "snapshots": int(self._server.background.kind in ("migration", "export")),
         }
 
     def _unapplied_bytes(self) -> int:
@@ -197,6 +211,7 @@ class MigrationDriver(SlotMigrations):
         try:
             if not self._server.loading.is_active:
                 self._unapplied_peak = max(self._unapplied_peak, self._unapplied_bytes())
+                self._trim_after_pause()
                 self.migrations.review(is_primary=self._is_primary)
                 for job in list(self.migrations.jobs):
                     self._advance(job)
@@ -204,7 +219,7 @@ class MigrationDriver(SlotMigrations):
                 self._node.flush()
         finally:
             self._is_due = False
-            if self.migrations.needs_ticks:
+            if self.migrations.needs_ticks or self._untrimmed:
                 self._schedule(min(map(self._delay_ms, self.migrations.jobs), default=_TICK_MS))
 
     def _delay_ms(self, job: Job) -> int:
@@ -297,23 +312,35 @@ class MigrationDriver(SlotMigrations):
             self._channels.pop(job).close()
 
     def _hide(self) -> None:
-        hide_slots(self._state.keyspace, self.migrations.hidden_slots())
+        hide_slots(self._state.keyspace, self.migrations.hidden_slots() | self._untrimmed)
 
     def _announce(self, job: Job) -> None:
         job.is_announced = True
         self._hide()
         request, propagation = self.migrations.announcement(job), self._state.propagation
-        if request is not None and self._is_primary and propagation.sinks:
+        if request is not None and not is_replica(self._state) and propagation.sinks:
             propagation.record(propagation.db.index, request)
         maintenance = self._node.maintenance
         if maintenance is not None and isinstance(job, Export):
             notify = maintenance.begin_move if job.outcome is None else maintenance.end_move
             notify(job.bits)
 
+    def _trim_after_pause(self) -> None:
+        if not self._untrimmed or self._state.pauses.is_active:
+            return
+        if self._is_primary:
+            self._trim(self._untrimmed)
+        self._untrimmed.clear()
+        self._hide()
+
     def _trim(self, slots: Iterable[int]) -> None:
         """Delete the keys in `slots`, except in slots that this node owns, and propagate the deletion."""
         state = self._state
         foreign = sorted(slot for slot in slots if not self.owns(slot))
+        if state.pauses.is_active and not self.migrations.trims_while_paused:
+            self._untrimmed.update(foreign)
+            self._hide()
+            return
         request = self.migrations.trim_request(ranges_of(foreign))
         if count := trim_slots(state, foreign, unlinks=request is None):
             self._server.log.notice(f"Deleted {count} keys of slots that belong to other nodes")

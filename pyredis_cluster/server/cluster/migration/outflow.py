@@ -8,15 +8,19 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.cluster.migration.exporting import Export
 from pyredis_cluster.cluster.migration.job import Outcome
 from pyredis_cluster.execution.replication.propagation import Batch, ForFile, Select
-from pyredis_cluster.persistence.aof.commands_format import CommandsFormat
+from pyredis_cluster.persistence.aof.commands_format import CommandsFormat, RestoringFormat
 from pyredis_cluster.persistence.snapshot import Snapshot
 from pyredis_cluster.protocol.command_stream import Request, encode_requests
 from pyredis_cluster.replication.stream import StreamParser
 from pyredis_cluster.server.cluster.migration.channel import Channel, is_for_slots
+from pyredis_cluster.server.storage.background import Kind
+from pyredis_cluster.version import is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
+_WRITE_BYTES: Final = 16 << 10
+"""As in Redis, the snapshot is buffered, so the target sees nothing of a small one before its end."""
 _FULL_BYTES: Final = 1 << 20
 """The snapshot waits while the link has more unsent data than this."""
 
@@ -33,6 +37,7 @@ class Outflow:
         self._channel = channel
         self._wake = wake
         self._is_snapshotting = True
+        self._buffered = b""
         self._held = bytearray()
         """The changes that were made during the snapshot."""
         self._selected: int | None = None
@@ -43,8 +48,11 @@ class Outflow:
         state = self._server.state
         self._channel.write(encode_requests([b"FUNCTION", b"LOAD", b"REPLACE", code] for code in functions))
         state.propagation.attach(self._forward)
-        snapshot = Snapshot(state.keyspace, CommandsFormat(), slots=sorted(self._job.slots))
-        self._server.background.start("migration", snapshot, self._write_piece, self._snapshot_ended)
+        kind: Kind = "migration" if is_valkey(state.version) else "export"
+        form_class = CommandsFormat if is_valkey(state.version) else RestoringFormat
+        form = form_class(version=state.version, limits=state.keyspace.limits)
+        snapshot = Snapshot(state.keyspace, form, slots=sorted(self._job.slots))
+        self._server.background.start(kind, snapshot, self._write_piece, self._snapshot_ended)
 
     def stop(self) -> None:
         """Stop sending the snapshot and the changes."""
@@ -77,7 +85,11 @@ class Outflow:
         return 0 < hard <= size or (since_ms is not None and now_ms - since_ms > 1000 * soft_s)
 
     def _write_piece(self, piece: bytes) -> None:
-        self._channel.write(piece)
+        self._buffered += piece
+        if len(self._buffered) < _WRITE_BYTES:
+            return
+        self._channel.write(self._buffered)
+        self._buffered = b""
         if self._channel.link.output_bytes() > _FULL_BYTES:
             self._server.background.pause()
             self._wake()
@@ -87,7 +99,7 @@ class Outflow:
         if error is None and self._job.outcome is None:
             # Send the writes that were buffered during the snapshot before the message SNAPSHOT-EOF, so that
             # the target node applies them before it asks this node to pause writes.
-            self._channel.write(bytes(self._held))
+            self._channel.write(self._buffered + self._held)
             self._held.clear()
             self._selected = None
             self._channel.write(encode_requests([self._job.snapshot_sent()]))
