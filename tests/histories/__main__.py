@@ -22,7 +22,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("first", type=int, help="the first seed")
     parser.add_argument("last", type=int, nargs="?", help="the last seed")
     parser.add_argument("--topology", nargs="+", choices=NODE_COUNTS, default=list(NODE_COUNTS))
-    parser.add_argument("--version", nargs="+", default=["7.2", "8.6", "valkey-9.1"])
+    parser.add_argument("--version", nargs="+", default=["7.2", "8.8", "valkey-9.1"])
     parser.add_argument("--steps", type=int, default=25, help="the length of a history")
     parser.add_argument("--jobs", type=int, default=9, help="the number of parallel histories")
     parser.add_argument("--replays", type=int, default=3, help="how often a difference must come back")

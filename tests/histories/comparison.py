@@ -19,7 +19,7 @@ _PATIENCE_S = 5.0
 """How long deployments may take to agree. An election is repeated after four node timeouts."""
 _SETTLE_LIMIT_S = 12.0
 _STARTS_TIMERS = re.compile(
-    "kill|start|stop|continue|terminate|SHUTDOWN|FAILOVER|REPLICA|RESET|FORGET|MEET|NODE|KILL|PAUSE"
+    "kill|start|stop|continue|terminate|SHUTDOWN|FAILOVER|REPLICA|RESET|FORGET|MEET|NODE|KILL|PAUSE|MIGRATION"
 )
 
 

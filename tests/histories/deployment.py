@@ -3,6 +3,7 @@
 A step is a line of actions, separated by `;`. Each action begins with the number of a node:
 
     1 kill                                 also start, stop (SIGSTOP), continue (SIGCONT), terminate (SIGTERM)
+    1 linger                               gives the node a moment before the next action
     1 REPLICAOF 127.0.0.1 $port0           a request; `$port0` and `$id0` are the port and the id of node 0
     1 ASKING, GET {a}string                a pipeline
     1 @waiter BLPOP {a}list 0              a request of the bystander `waiter`, whose reply is not awaited
@@ -14,6 +15,7 @@ import random
 import re
 import shlex
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
@@ -32,8 +34,11 @@ SENTINELS = (3, 4, 5)
 LEADER = 3
 """Only this sentinel can reach its quorum, and it corrects roles first, or chance would choose one."""
 CLOSED = b"+(closed)\r\n"
+TAGS = ("{b}", "{c}", "{a}")
+"""A hash tag for each shard of a new cluster."""
 
 _REPLY_LIMIT_S = 0.5
+_LINGER_S = 0.3
 # Without periodic pings, offsets and the kind of a sync do not depend on the time.
 _SERVER_OPTIONS = (
     "--repl-ping-replica-period 3600 --repl-timeout 7200 --repl-diskless-sync-delay 0 --shutdown-timeout 1"
@@ -127,6 +132,8 @@ class Deployment(ExitStack):
         elif action == "continue":
             server.resume()
             self.stopped.discard(node)
+        elif action == "linger":
+            time.sleep(_LINGER_S)
         elif action.startswith("@"):
             self._send(node, *action.split(maxsplit=1), waits=False)
             # The node must have read the request before the next action. A new connection takes two turns.

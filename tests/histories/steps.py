@@ -7,14 +7,14 @@ import re
 from collections.abc import Sequence
 
 from pyredis_cluster.protocol.slots import key_slot
-from tests.histories.deployment import LEADER, NODE_COUNTS, SENTINELS
+from pyredis_cluster.version import has
+from pyredis_cluster.version import version as parse_version
+from tests.histories.deployment import LEADER, NODE_COUNTS, SENTINELS, TAGS
 from tests.histories.view import View
-
-_TAGS = ("{b}", "{c}", "{a}")
-"""A hash tag for each shard of a new cluster. In the requests below, `{}` stands for one of them."""
 
 _DIRECTIVES = {
     "appendonly": ("no", "yes"),
+    "aof-use-rdb-preamble": ("yes", "no"),
     "repl-diskless-sync": ("yes", "no"),
     "repl-diskless-load": ("disabled", "on-empty-db", "swapdb"),
     "min-replicas-to-write": ("0", "0", "0", "0", "1"),
@@ -26,6 +26,7 @@ _CLUSTER_DIRECTIVES = {
     "cluster-allow-pubsubshard-when-down": ("yes", "no"),
     "cluster-allow-replica-migration": ("yes", "no"),
 }
+# In requests, `{}` stands for a hash tag.
 _REQUESTS = (
     "INCR {}string",
     "GET {}string",
@@ -42,7 +43,33 @@ _REQUESTS = (
     """EVAL "return redis.call('INCR',KEYS[1])" 1 {}string""",
     """EVAL_RO "return redis.call('GET',KEYS[1])" 1 {}string""",
 )
+_WITH_SEVERAL_KEYS = (
+    "MGET {}string {}other",
+    "MGET {}other {}missing",
+    "EXISTS {}string {}string",
+    "MSET {}string 1 {}other 2",
+    "MULTI, GET {}string, GET {}other, EXEC",
+    "EVAL return 2 {}string {}other",
+)
+_NEW_GROUP = "XGROUP CREATE {}stream group 0 MKSTREAM"
+_GROUP_REQUESTS = (
+    _NEW_GROUP,
+    "XADD {}stream 1-* field value, XADD {}stream 1-* field value",
+    "XADD {}stream 1-* field value, XREADGROUP GROUP group ann STREAMS {}stream >",
+    "XREADGROUP GROUP group bob COUNT 1 STREAMS {}stream >",
+    "XREADGROUP GROUP group cleo NOACK STREAMS {}stream >",
+    "XREADGROUP GROUP group ann STREAMS {}stream 0",
+    "XACK {}stream group 1-0 1-3",
+    "XNACK {}stream group FAIL IDS 2 1-2 1-1",
+    "XCLAIM {}stream group dan 0 1-0 1-1",
+    "XAUTOCLAIM {}stream group eve 0 0 COUNT 2",
+    "XDEL {}stream 1-1",
+    "XTRIM {}stream MAXLEN 1",
+    "XGROUP SETID {}stream group 0",
+    "XGROUP DELCONSUMER {}stream group ann",
+)
 _BYSTANDERS = {
+    "consumer": "XREADGROUP GROUP group waiter BLOCK 0 STREAMS {}stream >",
     "blpop": "BLPOP {}list 0",
     "xread": "XREAD BLOCK 0 STREAMS {}stream $",
     "wait": "INCR {}other, WAIT 2 0",
@@ -56,6 +83,7 @@ _BYSTANDERS = {
 }
 _MAINTENANCE = (
     "SAVE",
+    "BGREWRITEAOF",
     "FLUSHALL",
     "DEBUG RELOAD",
     "CONFIG REWRITE",
@@ -75,8 +103,9 @@ class Author:
         self._topology = topology
         self._is_cluster = topology == "cluster"
         self._is_valkey = version.startswith("valkey")
+        self._migrates_atomically = self._is_cluster and has(parse_version(version), "8.4.0,valkey-9.0.0")
         self._servers = range(6 if self._is_cluster else 3)
-        self._tags = _TAGS if self._is_cluster else _TAGS[:1]
+        self._tags = TAGS if self._is_cluster else TAGS[:1]
         self._view: View = {}
         self._bystander_count = 0
         self._transactions: list[str] = []
@@ -92,12 +121,14 @@ class Author:
         if is_first:
             wait = f"WAIT {1 if self._is_cluster else 2} 0"
             actions = [f"{at} MSET {tag}string 0 {tag}other 0, {wait}" for at, tag in enumerate(self._tags)]
+            actions.append(f"{self._owner()} {self._request(_NEW_GROUP)}, {wait}")
             if self._topology == "sentinel":
                 actions += [f"{node} @switch SUBSCRIBE +switch-master" for node in SENTINELS]
                 actions.append(f"{LEADER} @events PSUBSCRIBE *")
             return "; ".join([*actions, self._bystanders(12)])
         weights = {
-            self._requests: 7,
+            self._requests: 6,
+            self._consume: 4,
             self._bystanders: 3,
             self._exec: 2 * bool(self._transactions),
             self._fault: 3 * (len(self._repairs) < 2),
@@ -107,6 +138,10 @@ class Author:
             self._maintain: 1,
             self._migrate: 5 * self._is_cluster,
         }
+        if self._migrates_atomically:
+            # A half-moved slot forbids atomic migrations, so it must be rare, and must not last long.
+            weights[self._migrate] = 20 if self._migration else 1
+            weights[self._migrate_atomically] = 1 if self._migration else 7
         return self._random.choices(list(weights), list(weights.values()))[0]()
 
     def _pick(self, choices: Sequence[str]) -> str:
@@ -143,10 +178,15 @@ class Author:
         requests = [self._request(each) for each in self._random.sample(_REQUESTS, 5)]
         return f"{self._target()} {', '.join(requests)}"
 
+    def _consume(self) -> str:
+        requests = [self._request(each) for each in self._random.sample(_GROUP_REQUESTS, 7)]
+        return f"{self._owner()} {', '.join(requests)}"
+
     def _bystanders(self, count: int = 4) -> str:
         actions = []
         # Those that write come last, for the same reason.
-        for kind in sorted(self._random.choices(list(_BYSTANDERS), k=count), key=("blpop", "wait").count):
+        kinds = self._random.choices(list(_BYSTANDERS), k=count)
+        for kind in sorted(kinds, key=("blpop", "consumer", "wait").count):
             self._bystander_count += 1
             client = f"{self._target()} @{kind}{self._bystander_count}"
             actions.append(f"{client} {self._request(_BYSTANDERS[kind])}")
@@ -223,9 +263,54 @@ class Author:
             self._migration = [
                 f"{target} {setslot} IMPORTING $id{source}",
                 f"{source} {setslot} MIGRATING $id{target}",
-                f"{move} {self._tag}string",
+                f"{move} {self._tag}string; {self._use_several_keys(source, target)}",
                 move + "".join(f" {self._tag}{key}" for key in ("other", "list", "stream")),
                 f"{target} {setslot} {end}",
                 f"{source} {setslot} {end}",
             ]
         return self._migration.pop(0)
+
+    def _use_several_keys(self, source: int, target: int) -> str:
+        """Requests to both nodes of a half-moved slot."""
+        requests = [each.replace("{}", self._tag) for each in self._random.sample(_WITH_SEVERAL_KEYS, 4)]
+        asking = [f"ASKING, {each}" for each in requests]
+        return f"{source} {', '.join(requests)}; {target} {', '.join(asking)}"
+
+    def _migrate_atomically(self) -> str:
+        """An atomic migration. Mostly its snapshot is slow, and something happens meanwhile."""
+        source = self._owner()
+        target = self._server("role:master", besides=source)
+        slot = key_slot(self._tag.encode())
+        if self._is_valkey:
+            start = f"{source} CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE $id{target}"
+        else:
+            start = f"{target} CLUSTER MIGRATION IMPORT {slot} {slot}"
+        if self._random.random() < 0.3:
+            return start
+        delay = f"{source} CONFIG SET rdb-key-save-delay"
+        linger = f"{source} linger"
+        disturbance = self._disturb(self._random.choice([source, target]))
+        return "; ".join([f"{delay} 500000", start, linger, disturbance, linger, f"{delay} 0"])
+
+    def _disturb(self, node: int) -> str:
+        """An action during an atomic migration, of which `node` is the source or the target."""
+        replica = self._server(f"$port{node}", besides=node)
+        cancel = "CANCELSLOTMIGRATIONS" if self._is_valkey else "MIGRATION CANCEL ALL"
+        kill = f"{node} kill"
+        actions = [
+            self._requests(),
+            self._consume(),
+            f"{node} CLUSTER {cancel}",
+            f"{node} FLUSHALL",
+            f"{node} CLIENT PAUSE 500 WRITE",
+            # The reply would count the second connection of Redis, which ours does not have.
+            f"{node} @killer CLIENT REPLY OFF, CLIENT KILL TYPE {self._pick(['master', 'replica'])}",
+            f"{replica} CLUSTER FAILOVER",
+            f"{replica} CLUSTER FAILOVER TAKEOVER",
+        ]
+        if not self._repairs:
+            actions += [kill, kill]
+        action = self._pick(actions)
+        if action == kill:
+            self._repairs.append(f"{node} start")
+        return action

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from tests.histories.deployment import Deployment
+from tests.histories.deployment import TAGS, Deployment
 from tests.support.sentinels import fields, plain
 from tests.support.wire import Node, parse
 
@@ -18,6 +18,8 @@ DECISIVE = ("process", "role", "digest", "nodes", "primary")
 """Once deployments differ in one of these subjects, later steps cannot be compared."""
 CRASHED = "crashed"
 
+_TASK_ID = re.compile(r"(?<!\S)[0-9a-f]{40}\b")
+_UNIX_MS = re.compile(r":\d{13}\b")
 _INFO_FIELDS = {
     "role": ("role", "master_port"),
     "links": ("master_link_status", "connected_slaves", "master_failover_state"),
@@ -32,17 +34,22 @@ def view_of(deployment: Deployment) -> View:
         for node in range(len(deployment.servers))
         for subject, lines in _state(deployment, node)
     }
+    has_migrated = any(subject == "migration" for _, subject in facts)
     for (node, client), frames in deployment.received().items():
         lines = [_text(parse(frame)) for frame in frames]
         if client.startswith("@events"):
             # A sentinel visits instances in the order of a hash table, counts votes as they arrive, and
             # repeats its attempts.
             facts[node, client] = list({re.sub(r"#quorum \d", "#quorum n", line) for line in lines})
+        elif client.startswith("@keyspace") and has_migrated:
+            # An atomic migration sends and deletes keys in the order of a hash table.
+            facts[node, client] = lines
         else:
             facts[node, client] = [" | ".join(lines)]
 
     def with_placeholders(line: str) -> str:
-        return re.sub(r"\b(\w{40}|\d{5})\b", lambda match: deployment.names.get(match[0], match[0]), line)
+        line = re.sub(r"\b(\w{40}|\d{5})\b", lambda match: deployment.names.get(match[0], match[0]), line)
+        return _TASK_ID.sub("(task id)", line)
 
     return {fact: " | ".join(sorted(map(with_placeholders, lines))) for fact, lines in facts.items()}
 
@@ -68,6 +75,7 @@ def _state(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]]
         yield from (_sentinel if deployment.is_sentinel(node) else _server)(deployment, node)
         if deployment.topology == "cluster":
             yield from _cluster_node(deployment, node)
+            yield from _latest_migration(deployment, node)
 
 
 def _server(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]]:
@@ -81,6 +89,31 @@ def _server(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]
             yield subject, [f"{name}:{values[name]}" for name in names if name in values]
     yield "keys", [_text(reply) for reply in (size, *(keys.items or [keys]))]
     yield "digest", [_text(digest)]
+    yield "groups", list(_consumer_groups(deployment, node))
+
+
+def _consumer_groups(deployment: Deployment, node: int) -> Iterator[str]:
+    """The groups with their consumers and pending entries, which the digest leaves out."""
+    for reply in deployment.ask(node, "READONLY", *(f"XINFO STREAM {tag}stream FULL" for tag in TAGS)):
+        if reply.startswith(b"*"):
+            for group in parse(reply).items[-1].items:
+                yield _UNIX_MS.sub("(time)", _text(group))
+
+
+def _latest_migration(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]]:
+    for reply in deployment.ask(node, "CLUSTER MIGRATION STATUS ALL", "CLUSTER GETSLOTMIGRATIONS"):
+        for latest in parse(reply).items[:1]:
+            task = fields(plain(latest))
+            yield "migration", [f"{task['operation']} {_result_of(task)}"]
+
+
+def _result_of(task: dict[str, str]) -> str:
+    if "message" in task:
+        return f"{task['state']} {task['message']}"
+    if task["state"] == "canceled":
+        return task["last_error"].partition(" (")[0]
+    # Redis repeats a failed task, which then passes through the other states again.
+    return "completed" if task["state"] == "completed" else "unfinished"
 
 
 def _cluster_node(deployment: Deployment, node: int) -> Iterator[tuple[str, list[str]]]:
