@@ -18,7 +18,7 @@ _VALKEYS = ["valkey-9.1", *(["valkey-9.0"] if os.environ.get("PYREDIS_TEST_VERSI
 _SLOTS = "3000 4000"  # with the keys {b}…
 _DATA = (
     "SET {b}string v EX 1000",
-    "RPUSH {b}list " + "x " * 3000,  # more than the source buffers
+    "RPUSH {b}list " + "x " * 2000,
     "SADD {b}set 1 2 x",
     "ZADD {b}zset 0.1 a -inf b",
     "HSET {b}hash f 1 g 2",

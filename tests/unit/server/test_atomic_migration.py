@@ -446,7 +446,7 @@ async def test_redis_treats_an_export_as_a_full_sync(s):
     assert {b"rdb_bgsave_in_progress:1", b"connected_slaves:2"} <= set(
         (await s.call(s.source, "INFO")).split()
     )
-    assert not stored(s.target)
+    assert stored(s.target) == 1
     assert await s.call(s.target, "CLIENT KILL TYPE master") == 1
     await asyncio.sleep(1.3)
     assert [job[b"retries"] for job in await s.jobs(s.source)] == [1]
@@ -482,3 +482,16 @@ async def test_a_replaced_source_of_redis_needs_a_full_sync(s):
     await s.call(successor, "CLUSTER FAILOVER TAKEOVER")
     await asyncio.sleep(0.5)
     assert (b"sync_partial_ok:1" if s.is_valkey else b"sync_full:1") in await s.call(successor, "INFO stats")
+
+
+@scenario(VALKEY, replicas=1)
+async def test_a_slow_snapshot_of_valkey_is_buffered_and_its_link_outlasts_a_failover(s):
+    await s.call(s.source, "CONFIG SET rdb-key-save-delay 1000000")
+    await s.begin()
+    assert not stored(s.target)
+    await s.call(s.cluster.hosts[2], "CLUSTER FAILOVER TAKEOVER")
+    await asyncio.sleep(0.05)
+    assert b" flags=E " in await s.call(s.source, "CLIENT LIST")
+    await asyncio.sleep(0.2)
+    assert b" flags=E " not in await s.call(s.source, "CLIENT LIST")
+    assert "no longer owned" in await s.failure(s.target)

@@ -60,6 +60,7 @@ class MigrationDriver(SlotMigrations):
         self._untrimmed: set[int] = set()
         """The slots that have moved away during a client pause, and whose keys are deleted after it."""
         self._channels: dict[Job, Channel] = {}
+        self._lingering: list[Channel] = []
         self._outflows: dict[Job, Outflow] = {}
         self._timer: Timer | None = None
         self._is_running = self._is_due = False
@@ -103,7 +104,7 @@ class MigrationDriver(SlotMigrations):
         self._is_running = False
         if self._timer is not None:
             self._timer.cancel()
-        for channel in self._channels.values():
+        for channel in (*self._channels.values(), *self._lingering):
             channel.close()
 
     # Methods of `SlotMigrations`
@@ -308,8 +309,16 @@ class MigrationDriver(SlotMigrations):
     def _disconnect(self, job: Job) -> None:
         if job in self._outflows:
             self._outflows.pop(job).stop()
-        if job in self._channels:
-            self._channels.pop(job).close()
+        if job not in self._channels:
+            return
+        channel = self._channels.pop(job)
+        was_replaced = job.outcome is Outcome.OWNER_CHANGED and job.last_phase is Phase.SNAPSHOTTING
+        if was_replaced and is_valkey(self._state.version):
+            # Valkey's child holds the link for a moment, so the target hears of the new owner first.
+            self._lingering.append(channel)
+            self._server.call_later(_TICK_MS, lambda: self._lingering.pop(0).close())
+        else:
+            channel.close()
 
     def _hide(self) -> None:
         hide_slots(self._state.keyspace, self.migrations.hidden_slots() | self._untrimmed)

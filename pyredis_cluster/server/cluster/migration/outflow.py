@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 _WRITE_BYTES: Final = 16 << 10
-"""As in Redis, the snapshot is buffered, so the target sees nothing of a small one before its end."""
+"""Valkey buffers the snapshot, so its target sees nothing of a small one before its end."""
 _FULL_BYTES: Final = 1 << 20
 """The snapshot waits while the link has more unsent data than this."""
 
@@ -86,7 +86,7 @@ class Outflow:
 
     def _write_piece(self, piece: bytes) -> None:
         self._buffered += piece
-        if len(self._buffered) < _WRITE_BYTES:
+        if len(self._buffered) < _WRITE_BYTES and is_valkey(self._server.state.version):
             return
         self._channel.write(self._buffered)
         self._buffered = b""
