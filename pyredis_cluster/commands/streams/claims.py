@@ -202,6 +202,10 @@ def xclaim(call: Call, argv: list[bytes]) -> Reply:
     now_ms = time_ms = call.now_ms
     if options.delivery_time_ms is not None and 0 <= options.delivery_time_ms <= now_ms:
         time_ms = options.delivery_time_ms
+    is_import_of_valkey = call.session.link_flags == b"i"
+    if is_import_of_valkey and argv[3] not in group.consumers:
+        # Valkey's replicas get the consumer even if all its pending entries were deleted.
+        call.propagate(b"XGROUP", b"CREATECONSUMER", key, argv[2], argv[3])
     consumer = consumer_of(call, key, group, argv[3])
     found: list[Reply] = []
     for entry_id, text in ids:

@@ -495,3 +495,12 @@ async def test_a_slow_snapshot_of_valkey_is_buffered_and_its_link_outlasts_a_fai
     await asyncio.sleep(0.2)
     assert b" flags=E " not in await s.call(s.source, "CLIENT LIST")
     assert "no longer owned" in await s.failure(s.target)
+
+
+@scenario(replicas=1)
+async def test_a_consumer_with_only_deleted_entries_reaches_the_replica_of_the_target(s):
+    await s.call(s.source, "XADD {b}s 1 f v", "XGROUP CREATE {b}s g 0")
+    await s.call(s.source, "XREADGROUP GROUP g c STREAMS {b}s >", "XDEL {b}s 1")
+    await s.begin()
+    await s.finish()
+    assert len(await s.call(s.replica, "READONLY", "XINFO CONSUMERS {b}s g")) == 1
