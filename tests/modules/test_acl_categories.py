@@ -12,10 +12,12 @@ DOCUMENTED = {
     "FT.DROPINDEX": "@search @write @dangerous @slow",
     "FT._LIST": "@search @admin @slow",
     "FT.CONFIG": "@search @admin",
-    "JSON.SET": "@json @write @slow",
+    "JSON.SET": "@json @write",
     "TS.GET": "@timeseries @read @fast",
     "BF.RESERVE": "@bloom @write @fast",
-    "TOPK.COUNT": "@topk @read @slow",
+    "TOPK.COUNT": "@topk @read",
+    "TDIGEST.CDF": "@tdigest @read @fast",
+    "BF.SCANDUMP": "@bloom @read",
     "CMS.INCRBY": "@cms @write",
 }
 

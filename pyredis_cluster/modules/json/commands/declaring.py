@@ -16,11 +16,10 @@ from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.execution.modules import BareCommands
 from pyredis_cluster.modules.json import Json
 from pyredis_cluster.modules.json.commands.access import touch
-from pyredis_cluster.modules.json.commands.categories import CATEGORIES
 from pyredis_cluster.protocol.errors import wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
-commands = BareCommands(Json, CATEGORIES)
+commands = BareCommands(Json, categories={})
 
 _FIRST_KEY: Final = KeyRange(1)
 

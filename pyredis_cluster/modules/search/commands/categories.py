@@ -1,7 +1,4 @@
-"""The general ACL categories of the commands as Redis 8, by its command reference.
-
-An undocumented variant, such as FT._CREATEIFNX, has the categories of its documented command.
-"""
+"""The general ACL categories of the commands as Redis 8, by the command table in its documentation."""
 
 from pyredis_cluster.execution.declarations.command import Category
 from pyredis_cluster.execution.modules import CategoryTable
@@ -9,15 +6,12 @@ from pyredis_cluster.execution.modules import CategoryTable
 CATEGORIES: CategoryTable = {
     Category(0): """
         FT.ALIASADD FT.ALIASDEL FT.ALIASLIST FT.ALIASUPDATE FT.ALTER FT.CREATE FT.DICTADD FT.DICTDEL
-        FT.DICTDUMP FT.EXPLAIN FT.EXPLAINCLI FT.INFO FT.SPELLCHECK FT.SUGGET FT.SUGLEN FT.SYNDUMP
+        FT.DICTDUMP FT.EXPLAIN FT.EXPLAINCLI FT.INFO FT.SPELLCHECK FT.SYNDUMP
         FT.SYNUPDATE FT._CREATEIFNX FT._ALTERIFNX FT._ALIASADDIFNX FT._ALIASDELIFX FT.SYNADD FT.DEBUG
         _FT.SHARD _FT.SHARDCHANGE
     """,
     Category.ADMIN: "FT.CONFIG",
     Category.ADMIN | Category.SLOW: "FT._LIST",
     Category.READ | Category.DANGEROUS | Category.SLOW: "FT.TAGVALS",
-    Category.READ | Category.FAST: "FT.AGGREGATE",
-    Category.WRITE | Category.DANGEROUS | Category.SLOW: """
-        FT.DROPINDEX FT.DROP FT._DROPIFX FT._DROPINDEXIFX
-    """,
+    Category.WRITE | Category.DANGEROUS | Category.SLOW: "FT.DROPINDEX FT.DROP FT._DROPINDEXIFX",
 }
