@@ -184,6 +184,8 @@ def xreadgroup(
     sources = list(map(partial(_source, call, options.group), options.keys, options.ids))
     found: list[tuple[bytes, bytes]] = []
     for key, stream, group, after in sources:
+        if options.caps is not None and options.caps.are_reached:
+            break
         # Count a second keyspace hit, because Redis looks up each key twice.
         keyspace.hits += 1
         consumer = group.consumers.get(options.consumer)
@@ -193,8 +195,6 @@ def xreadgroup(
             if options.is_acknowledged and not rules.propagates_consumers:
                 call.propagate(b"XGROUP", b"CREATECONSUMER", key, options.group, options.consumer)
         consumer.seen_ms = keyspace.now_ms
-        if options.caps is not None and options.caps.are_reached:
-            continue
         if after is not None:
             found.append((key, _pending(call, options, key, stream, group, consumer, after)))
             keyspace.dirty += rules.history_is_change
