@@ -162,7 +162,7 @@ class Server:
         self.cron.every(1000, self.state.table.limit_histograms)
         self.cron.every(0, self.state.run_expiry_cycle)
         self.cron.every(0, IdleTimeout(self.state, self.log).check_next)
-        self.cron.every(1000, self.clients.output_limits.check_all)
+        self.cron.every(0, self.clients.output_limits.check_all)
         self.cron.every(0, self.state.buffer_cron.run)
         self.cron.every(0, self.client_eviction.check_all)
         self.replicas = Replicas(self)
