@@ -46,7 +46,7 @@ def main(files: tuple[str, ...], source: Path, redis_version: str, jobs: int) ->
     for file in files:
         if Path(file).stem in _LEFT_OUT:
             raise click.UsageError(f"{file} is left out: this project uses no outside fuzz or crash sets.")
-    put_tools_on_path()
+    put_tools_on_path(f"redis-{redis_version}")
     # Some tests end a command line with an option that lacks its value, and would get ours as the value.
     suite = Suite(source, "" if redis_version == "7.2" else f"--redis-version {redis_version}")
 

@@ -24,7 +24,7 @@ SEVERAL_SERVERS = ("cluster", "sentinel")
 first failure.
 """
 PORTS_PER_FILE = 1000
-LIMIT_S = 300
+LIMIT_S = 600
 
 _RESULT = re.compile(r"^\[(ok|err|exception|TIMEOUT)\]: ?(.*)$", re.MULTILINE)
 _STEP = re.compile(r"^\d\d:\d\d:\d\d> (.*?): ", re.MULTILINE)

@@ -27,11 +27,11 @@ def server_path(name: str) -> Path:
     return HOME / name / "bin" / f"{name.partition('-')[0]}-server"
 
 
-def put_tools_on_path() -> None:
+def put_tools_on_path(name: str = "redis-7.0") -> None:
     """Let this process and its children find the installed redis-cli and redis-benchmark first.
 
-    They are those of Redis 7.0, whose output the tests know.
+    By default they are those of Redis 7.0, whose output the tests know.
     """
-    directory = server_path("redis-7.0").parent
+    directory = server_path(name).parent
     if directory.is_dir() and str(directory) not in os.get_exec_path():
         os.environ["PATH"] = os.pathsep.join([str(directory), *os.get_exec_path()])
