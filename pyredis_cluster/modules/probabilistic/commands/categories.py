@@ -4,6 +4,7 @@ from pyredis_cluster.execution.declarations.command import Category
 from pyredis_cluster.execution.modules import CategoryTable
 
 CATEGORIES: CategoryTable = {
+    Category.READ: "TOPK.COUNT",
     Category.READ | Category.FAST: """
         BF.CARD BF.INFO CF.INFO CMS.INFO TOPK.INFO TDIGEST.BYRANK TDIGEST.BYREVRANK TDIGEST.CDF TDIGEST.INFO
         TDIGEST.MAX TDIGEST.MIN TDIGEST.QUANTILE TDIGEST.RANK TDIGEST.REVRANK
