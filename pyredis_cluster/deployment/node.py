@@ -70,8 +70,7 @@ class LocalNode(ABC):
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint while this node has it; else 0."""
-        self.seeded_data: SeededData | None = None
-        """The data to which a reset returns; None if it empties the node."""
+        self._seeded_data: SeededData | None = None
         self._handover: Handover | None = None
         self._profile = profile
         self._server: Server | None = None
@@ -370,9 +369,19 @@ class LocalNode(ABC):
         self._cleared = self.server
 
 
+def seeded_data_of(node: LocalNode) -> SeededData | None:
+    """The data to which a reset returns the node; None if it empties the node."""
+    return node._seeded_data
+
+
+def set_seeded_data(node: LocalNode, data: SeededData | None) -> None:
+    """Change what `seeded_data_of` returns."""
+    node._seeded_data = data
+
+
 def clear_to_seed(node: LocalNode) -> None:
     """Like `LocalNode.clear`, but a node that has a seed gets that back."""
-    node._clear(delete_data if node.seeded_data is None else node.seeded_data.restore)
+    node._clear(delete_data if node._seeded_data is None else node._seeded_data.restore)
 
 
 def delete_snapshot(node: LocalNode) -> None:
@@ -419,8 +428,8 @@ def needs_clearing(node: LocalNode) -> bool:
     """Whether a running node has been started or used since its last `clear`."""
     if node._cleared is not node.server or was_used(node.server, node._settings):
         return True
-    if node.seeded_data is not None:
-        return not node.seeded_data.is_intact(node.server)
+    if node._seeded_data is not None:
+        return not node._seeded_data.is_intact(node.server)
     return node.server.state.keyspace.key_count() > 0
 
 

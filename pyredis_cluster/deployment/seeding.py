@@ -7,7 +7,13 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.data.clearing import forget_history
-from pyredis_cluster.deployment.node import LocalNode, delete_snapshot, driver_of
+from pyredis_cluster.deployment.node import (
+    LocalNode,
+    delete_snapshot,
+    driver_of,
+    seeded_data_of,
+    set_seeded_data,
+)
 from pyredis_cluster.deployment.readiness import Shard
 from pyredis_cluster.deployment.seed.content import Seed
 from pyredis_cluster.deployment.seed.seeded_data import SeededData
@@ -117,8 +123,9 @@ def keep_present_data(node: LocalNode) -> None:
 
 
 def _data_of(node: LocalNode) -> SeededData:
-    assert node.seeded_data is not None
-    return node.seeded_data
+    data = seeded_data_of(node)
+    assert data is not None
+    return data
 
 
 def _slots_of(node: LocalNode) -> list[int]:
@@ -129,7 +136,7 @@ def _slots_of(node: LocalNode) -> list[int]:
 def _assign(node: LocalNode, part: Seed, keeps_expiry_times: bool) -> None:
     node.server.state.update_time()
     now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
-    node.seeded_data = SeededData(part, now_ms)
+    set_seeded_data(node, SeededData(part, now_ms))
 
 
 def _begin_filling(node: LocalNode) -> None:
@@ -147,7 +154,8 @@ def _finish_filling(node: LocalNode) -> None:
 def _can_take_over(node: LocalNode) -> bool:
     if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
         return False
-    return node.seeded_data is not None and node.seeded_data.is_following
+    data = seeded_data_of(node)
+    return data is not None and data.is_following
 
 
 def _take_over(node: LocalNode) -> None:
@@ -172,4 +180,4 @@ def _finish(node: LocalNode, may_be_reset: bool) -> None:
     if may_be_reset:
         node.server.persistence.changes_are_saved()
     else:
-        node.seeded_data = None
+        set_seeded_data(node, None)
