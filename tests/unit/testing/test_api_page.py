@@ -33,6 +33,8 @@ INTERNAL_IN_THE_LOOP = {
         "leap",
         "move_key",
         "sentinel_client_options",
+        "load_summary",
+        "load_time_ms",
         "server",
         "start",
         "stop",
