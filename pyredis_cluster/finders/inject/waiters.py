@@ -30,15 +30,22 @@ class Waiter:
     """The client that has last subscribed to each channel again."""
     _settled_s: float = -math.inf
     """The monotonic time from which the newest of those subscriptions counts."""
+    _has_missed_last_message: bool = False
 
     def record(self) -> Listener:
         """The client's present state."""
-        return Listener(tuple(self.request), is_absent=bool(self.missing))
+        # Every subscriber leaves at the end of its test, so leaving alone says nothing.
+        has_left_again = self._has_missed_last_message and bool(self._left_channels())
+        return Listener(tuple(self.request), is_absent=bool(self.missing) or has_left_again)
+
+    def _left_channels(self) -> list[bytes]:
+        return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
     def check_before(self, arrival: Arrival) -> None:
         """Before a message is published, notice that the client has subscribed again only for a moment."""
         if arrival.entry.command.name.endswith("publish"):
-            self.missing.update(name for name, session in self._subscribers.items() if session.is_closing)
+            self.missing.update(self._left_channels())
+            self._has_missed_last_message = bool(self.missing)
 
     def is_undecided_at(self, arrival: Arrival) -> bool:
         """Whether a message comes so soon after the client's return that it may be about to leave again."""

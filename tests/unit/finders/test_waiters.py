@@ -1,0 +1,46 @@
+"""A subscriber that returns only for a moment is absent, whenever the message is published."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.finders.inject import waiters
+
+
+def arrival_of(command, channels):
+    session = SimpleNamespace(out=[], is_closing=False)
+    return SimpleNamespace(
+        entry=SimpleNamespace(command=COMMANDS[command]), session=session, channels=channels
+    )
+
+
+@pytest.mark.parametrize(
+    ("events", "is_absent"),
+    [
+        ("publish return leave", True),
+        ("return leave publish", True),
+        ("publish return", False),
+        ("return publish leave", False),
+        ("publish return publish leave", False),
+    ],
+)
+def test_the_orders_of_a_return(events, is_absent):
+    waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
+    subscribe = arrival_of(b"subscribe", [b"news"])
+    for event in events.split():
+        if event == "publish":
+            waiter.check_before(arrival_of(b"publish", []))
+        elif event == "return":
+            waiter.hear(subscribe)
+        else:
+            subscribe.session.is_closing = True
+    assert waiter.record().is_absent == is_absent
+
+
+@pytest.mark.parametrize(("later_s", "must_wait"), [(0.1, True), (1, False)])
+def test_a_message_waits_until_the_return_has_lasted(monkeypatch, later_s, must_wait):
+    monkeypatch.setattr(waiters, "real_time", SimpleNamespace(monotonic=iter([0, later_s]).__next__))
+    waiter = waiters.Waiter([b"SUBSCRIBE", b"news"], {b"news"})
+    waiter.hear(arrival_of(b"subscribe", [b"news"]))
+    assert waiter.is_undecided_at(arrival_of(b"publish", [])) == must_wait
