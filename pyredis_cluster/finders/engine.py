@@ -13,7 +13,7 @@ from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
-from pyredis_cluster.finders.report.results import Suspect, Tally
+from pyredis_cluster.finders.report.results import ReportedRun, Tally
 
 UNREPEATABLE: Final = Obstacle(
     "because the test fails when it is repeated without a fault", "Reset the test's state in a fixture."
@@ -21,7 +21,7 @@ UNREPEATABLE: Final = Obstacle(
 _BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget.")
 
 
-class Trial(NamedTuple):
+class RunSpec(NamedTuple):
     """A run to be made: with the fault at `point`, or as a control without one, for at most `limit_s`.
 
     A run that `is_follow_up` rules out a harmless cause of a failure. With a fault, scans repeat no element
@@ -38,10 +38,10 @@ class Trial(NamedTuple):
     """The monotonic time at which the point has used its share of the search."""
 
 
-Execute = Callable[[Trial], Awaitable[Run]]
+Execute = Callable[[RunSpec], Awaitable[Run]]
 
 
-_S = TypeVar("_S", bound=Suspect)
+_S = TypeVar("_S", bound=ReportedRun)
 
 
 class Engine(ABC, Generic[_S]):
@@ -49,7 +49,7 @@ class Engine(ABC, Generic[_S]):
 
     def __init__(self, plan: list[Step], budget: int, tally: Tally) -> None:
         self.plan, self.tally = plan, tally
-        self.suspects: list[_S] = []
+        self.reported_runs: list[_S] = []
         self.unrepeatable: dict[Test, Failure] = {}
         """The tests whose control run has failed."""
         self._waiting, self._budget = iter(plan), budget
@@ -73,12 +73,12 @@ class Engine(ABC, Generic[_S]):
         """Count the first run of a step. Returns what is to be reported of it."""
 
     @abstractmethod
-    async def shows_again(self, suspect: _S, step: Step, run: Run, execute: Execute) -> bool:
+    async def shows_again(self, reported: _S, step: Step, run: Run, execute: Execute) -> bool:
         """Whether the second run of a step confirms the first."""
 
-    def claim_of(self, suspect: _S) -> object:
+    def claim_of(self, reported: _S) -> object:
         """A value that the suspects share which need only one confirmation."""
-        return suspect.group
+        return reported.group
 
     def within_share(self, step: Step, execute: Execute) -> Execute:
         """The function for the runs that lead to the verdict on a step. It may raise NotReachedError."""
@@ -111,17 +111,17 @@ class Engine(ABC, Generic[_S]):
         limited = self.within_share(step, execute)
         try:
             step, run = await self._first_run(step, limited)
-            suspect = await self.judge(step, run, limited)
+            reported = await self.judge(step, run, limited)
         except NotReachedError as error:
             self._count_not_reached(step, error.obstacle)
             return
         self._count(step, run)
-        if suspect is None:
+        if reported is None:
             return
-        self.suspects.append(suspect)
-        if suspect.needs_proof and self.claim_of(suspect) not in self._confirmed:
+        self.reported_runs.append(reported)
+        if reported.needs_proof and self.claim_of(reported) not in self._confirmed:
             # This may exceed the share. Dropping the finding would turn the run green.
-            await self._confirm(suspect, step, execute)
+            await self._confirm(reported, step, execute)
 
     async def _first_run(self, step: Step, execute: Execute) -> tuple[Step, Run]:
         run = await self.run(step, execute)
@@ -146,22 +146,22 @@ class Engine(ABC, Generic[_S]):
         self.tally.not_reached[obstacle.reason] += 1
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
-    async def _confirm(self, suspect: _S, step: Step, execute: Execute) -> None:
+    async def _confirm(self, reported: _S, step: Step, execute: Execute) -> None:
         if (await self.control(step.test, execute)).failure is not None:
-            suspect.is_void = True
-        elif await self.shows_again(suspect, step, await self.run(step, execute), execute):
-            suspect.is_confirmed = True
-            self._confirmed.add(self.claim_of(suspect))
+            reported.is_void = True
+        elif await self.shows_again(reported, step, await self.run(step, execute), execute):
+            reported.is_confirmed = True
+            self._confirmed.add(self.claim_of(reported))
         else:
-            suspect.is_flaky = True
+            reported.is_flaky = True
 
     async def run(self, step: Step, execute: Execute) -> Run:
         """Run the test of a step with its fault."""
-        return await execute(Trial(step.test, step.point, self.limit_s(step.test, step), calls=step.calls))
+        return await execute(RunSpec(step.test, step.point, self.limit_s(step.test, step), calls=step.calls))
 
     async def control(self, test: Test, execute: Execute) -> Run:
         """Run a test without a fault. If it fails, it gets no more faults."""
-        run = await execute(Trial(test, None, self.limit_s(test, None)))
+        run = await execute(RunSpec(test, None, self.limit_s(test, None)))
         if run.failure is not None:
             self.unrepeatable[test] = run.failure
         return run

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, Trial
+from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, RunSpec
 from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.evidence import Evidence
@@ -35,8 +35,8 @@ from pyredis_cluster.finders.plan.steps import Step, Test, function_of
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_of
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
-from pyredis_cluster.finders.report.cases import case_of
-from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.report.matched_runs import matched_run_of
+from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.survey import survey
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.time_share import TimeShare
@@ -75,7 +75,7 @@ class Request:
         return limit_s * (2 if self.baseline.updates else 1)
 
 
-class Search(Engine[Case]):
+class Search(Engine[MatchedRun]):
     """The search in `tests`. If it `traces`, a traced control run of each test is its normal run."""
 
     def __init__(
@@ -93,7 +93,7 @@ class Search(Engine[Case]):
             possible=sorted({step.point.fault.kind for step in steps}),
         )
         super().__init__(plan, choice.budget, self.results)
-        self.results.cases = self.suspects
+        self.results.matched_runs = self.reported_runs
         self._normal = {} if traces else {test: test.run for test in tests}
         self._settled: set[object] = set()
         """The variants whose verdict another test would not change."""
@@ -163,9 +163,9 @@ class Search(Engine[Case]):
         is_of_site = not step.point.fault.has(Trait.SILENT) and step.subject.caller.source
         return (step.site, step.point.fault) if is_of_site else wait_of(step)
 
-    def claim_of(self, suspect: Case) -> object:
+    def claim_of(self, reported: MatchedRun) -> object:
         # With a baseline, any new entry fails the run, and so must be certain.
-        return suspect.group, suspect.level, bool(self._request.baseline.path) and suspect.entries[0]
+        return reported.group, reported.level, bool(self._request.baseline.path) and reported.entries[0]
 
     async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
         if variant_of(step) in self._settled and self._request.only is None:
@@ -190,7 +190,7 @@ class Search(Engine[Case]):
                 self.results.errors.append(_SPOILED)
         return run
 
-    async def judge(self, step: Step, run: Run, execute: Execute) -> Case | None:
+    async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
         self._time.note(step, run)
         if run.hit is None:
             if (obstacle := run.injection.obstacle) and obstacle.is_our_failure:
@@ -204,7 +204,7 @@ class Search(Engine[Case]):
             for fault in _equivalent_faults(evidence):
                 self._settled.add(variant_of(step._replace(point=step.point._replace(fault=fault))))
         if matches := judge(evidence):
-            return case_of(
+            return matched_run_of(
                 step,
                 evidence,
                 matches,
@@ -214,9 +214,9 @@ class Search(Engine[Case]):
             )
         return None
 
-    async def shows_again(self, suspect: Case, step: Step, run: Run, execute: Execute) -> bool:
+    async def shows_again(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
         return bool(run.hit) and any(
-            rule.name == suspect.rule and (match.is_proven or suspect.level != Level.ERROR.value)
+            rule.name == reported.rule and (match.is_proven or reported.level != Level.ERROR.value)
             for rule, match in judge(await self._evidence(step, run, execute))
         )
 
@@ -228,25 +228,25 @@ class Search(Engine[Case]):
         returned = [each.call for each in run.breaks if not (each.call.error or each.call.returns_error)]
         if run.failure is not None and any(map(evidence.has_other_result, returned)):
             evidence = replace(
-                evidence, repetition=await execute(Trial(step.test, None, self.limit_s(step.test, None)))
+                evidence, repetition=await execute(RunSpec(step.test, None, self.limit_s(step.test, None)))
             )
         if doubt := self._doubt(step, evidence):
-            question, trial = doubt
+            question, spec = doubt
             if question not in self._follow_ups:
-                self._follow_ups[question] = await execute(trial)
+                self._follow_ups[question] = await execute(spec)
             evidence = replace(evidence, follow_up=self._follow_ups[question])
         return evidence
 
-    def _doubt(self, step: Step, evidence: Evidence) -> tuple[object, Trial] | None:
+    def _doubt(self, step: Step, evidence: Evidence) -> tuple[object, RunSpec] | None:
         """The follow-up run that a verdict needs, after a value that identifies its question."""
         test, point = step.test, step.point
-        trial = Trial(test, point, self.limit_s(test, step), is_follow_up=True)
+        spec = RunSpec(test, point, self.limit_s(test, step), is_follow_up=True)
         if recovery.no_recovery.matches(evidence):
-            return test, trial._replace(point=None)
+            return test, spec._replace(point=None)
         for match in recovery.dead_listener.matches(evidence):
-            return (test, point.fault, match.place), trial
+            return (test, point.fault, match.place), spec
         if point.fault is Fault.REORDERED and evidence.failure and evidence.hit.command.endswith("scan"):
-            return (test, point), trial
+            return (test, point), spec
         return None
 
 

@@ -17,7 +17,7 @@ from pyredis_cluster.finders.plan.steps import Step, Test
 from pyredis_cluster.finders.points import DIFFERING, WAITS_FOR_REPLICA, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.report.results import Suspect, Tally
+from pyredis_cluster.finders.report.results import ReportedRun, Tally
 from pyredis_cluster.finders.report.texts import (
     CACHED_RESULTS,
     NO_REQUESTS,
@@ -40,12 +40,12 @@ _UNREPEATABLE: Final = (
 
 
 @dataclass(kw_only=True)
-class _Failed(Suspect):
+class _FailedRun(ReportedRun):
     condition: str
     run: Run
 
 
-class Campaign(Engine[_Failed]):
+class Campaign(Engine[_FailedRun]):
     """All runs of one test. Create it from the first run, which has no fault."""
 
     def __init__(self, choice: Choice, undisturbed: Run) -> None:
@@ -72,7 +72,7 @@ class Campaign(Engine[_Failed]):
         kind = step.point.fault.kind
         return Obstacle(kind) if kind not in KINDS and hangs >= _MOST_ENDLESS else None
 
-    async def judge(self, step: Step, run: Run, execute: Execute) -> _Failed | None:
+    async def judge(self, step: Step, run: Run, execute: Execute) -> _FailedRun | None:
         usual = step.test.run.requests
         before_fault = zip(usual, run.requests[: run.hit.number if run.hit else 0], strict=False)
         self._is_unsteady |= any(one.exact != other.exact for one, other in before_fault)
@@ -85,18 +85,18 @@ class Campaign(Engine[_Failed]):
                 run.failure.likeness,
                 any(x.is_absent for x in run.injection.listeners),
             )
-            return _Failed(group=str(likeness), condition=condition, run=replace(run, requests=()))
+            return _FailedRun(group=str(likeness), condition=condition, run=replace(run, requests=()))
         elif run.hit is not None:
             self._passed.append(step.point)
         return None
 
-    async def shows_again(self, suspect: _Failed, step: Step, run: Run, execute: Execute) -> bool:
+    async def shows_again(self, reported: _FailedRun, step: Step, run: Run, execute: Execute) -> bool:
         return run.failure is not None and not run.is_allowed
 
-    def _groups(self) -> list[list[_Failed]]:
-        groups: dict[str, list[_Failed]] = {}
+    def _groups(self) -> list[list[_FailedRun]]:
+        groups: dict[str, list[_FailedRun]] = {}
         for verdict in Verdict:
-            for each in self.suspects:
+            for each in self.reported_runs:
                 if each.run.failure is not None and each.run.failure.verdict is verdict:
                     groups.setdefault(each.group, []).append(each)
         return list(groups.values())
@@ -116,7 +116,7 @@ class Campaign(Engine[_Failed]):
         parts = [f"{tried} tried in {counted(self._request_count, 'request')}"]
         if len(self.plan) < self.point_count:
             parts[0] += f" (a sample of {len(self.plan)} with seed {self._choice.seed})"
-        parts.append(f"{len(self.suspects)} failed")
+        parts.append(f"{len(self.reported_runs)} failed")
         if self._allowed_count:
             parts.append(f"{self._allowed_count} ended with an allowed error")
         parts += [
@@ -165,7 +165,7 @@ class Campaign(Engine[_Failed]):
         blocks = ["\n".join(self._lines(equal, replay)) for equal in self._groups()]
         return "\n\n".join(filter(None, [*blocks, "\n".join(notes), self.summary()]))
 
-    def _lines(self, equal: list[_Failed], replay: Callable[[Point], str]) -> Iterator[str]:
+    def _lines(self, equal: list[_FailedRun], replay: Callable[[Point], str]) -> Iterator[str]:
         """The lines for a group of equal failures: the first in full, the others in one line each."""
         first, *others = equal
         run = first.run

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NoReturn
 
-from pyredis_cluster.finders.engine import Execute, Trial
+from pyredis_cluster.finders.engine import Execute, RunSpec
 from pyredis_cluster.finders.plan.steps import Step
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
@@ -22,15 +22,15 @@ class TimeShare:
         self._execute = execute
         self._end_s = real_time.monotonic() + budget.share_s(step)
 
-    async def execute(self, trial: Trial) -> Run:
+    async def execute(self, spec: RunSpec) -> Run:
         """Make a run in the remaining time. Raises NotReachedError if that is too short."""
         left_s = self._end_s - real_time.monotonic()
         if left_s <= 0:
             self._give_up()
-        run = await self._execute(trial._replace(limit_s=min(trial.limit_s, left_s), end_s=self._end_s))
+        run = await self._execute(spec._replace(limit_s=min(spec.limit_s, left_s), end_s=self._end_s))
         if real_time.monotonic() < self._end_s:
             return run
-        if _is_cut_short(trial, run, left_s):
+        if _is_cut_short(spec, run, left_s):
             self._give_up()
         if run.overlaps and run.injection.obstacle:  # The pair has shown a race, and may have more.
             return replace(run, injection=run.injection._replace(obstacle=OUT_OF_SHARE))
@@ -41,12 +41,12 @@ class TimeShare:
         raise NotReachedError(OUT_OF_SHARE)
 
 
-def _is_cut_short(trial: Trial, run: Run, left_s: float) -> bool:
+def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
     """Whether a run that began with `left_s`, and has outlasted the share, lacks a result."""
-    if trial.calls:
+    if spec.calls:
         return run.hit is None
     if run.failure and run.failure.is_endless:
-        return left_s < trial.limit_s
+        return left_s < spec.limit_s
     if run.second_call and run.second_call.failure:
         return run.second_call.failure.is_endless
     return False

@@ -34,12 +34,12 @@ async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None
     except InterruptedRunError:
         pass
     except Exception:
-        if campaign.suspects:
+        if campaign.reported_runs:
             complain("\n" + campaign.report(replay))
         raise
     complain("\n" + campaign.report(replay, campaign.notes(for_run=True)))
     _write(json_path, json.dumps(campaign.as_json(), indent=2) + "\n")
-    return -suite.command.interrupted_by or int(bool(campaign.suspects) or campaign.has_tried_nothing)
+    return -suite.command.interrupted_by or int(bool(campaign.reported_runs) or campaign.has_tried_nothing)
 
 
 def _write(path: Path | None, text: str) -> None:

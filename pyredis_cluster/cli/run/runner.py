@@ -19,7 +19,7 @@ import click
 from pyredis_cluster.cli.run.suite import Suite, copies_of
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.finders.callers import Locate
-from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict, without_varying
@@ -86,7 +86,7 @@ class Runner:
             raise injector.own_error
         return injector.record(), exit_code
 
-    async def quietly(self, suite: Suite, trial: Trial, usual: Collection[str] | None = None) -> Run:
+    async def quietly(self, suite: Suite, spec: RunSpec, usual: Collection[str] | None = None) -> Run:
         """Reset the nodes, and run the command without the terminal. Raises InterruptedRunError.
 
         A failure has the end of the output, or if `usual` lines are given, the lines that differ.
@@ -95,13 +95,13 @@ class Runner:
             await suite.nodes.fleet.perform("reset", ())
         except CommandError as error:
             raise UpError(str(error).removeprefix("ERR ")) from None
-        output = Output(trial.limit_s)
-        run, exit_code = await self.injecting(suite, trial.point, output.run, is_follow_up=trial.is_follow_up)
+        output = Output(spec.limit_s)
+        run, exit_code = await self.injecting(suite, spec.point, output.run, is_follow_up=spec.is_follow_up)
         if suite.command.interrupted_by:
             raise InterruptedRunError
         lines = output.lines[-_OUTPUT_LINES:] if usual is None else output.unlike(usual)
         if output.is_late:
-            text = "\n".join([*lines, f"(ended after {trial.limit_s:.3g} s)"])
+            text = "\n".join([*lines, f"(ended after {spec.limit_s:.3g} s)"])
             return replace(run, failure=Failure(Verdict.NO_END, text))
         if exit_code:
             uncaught = _TIMESTAMP.sub("", last_error(output.lines)).rstrip()

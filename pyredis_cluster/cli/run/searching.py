@@ -13,7 +13,7 @@ from pyredis_cluster.cli.run.suite import Suite, with_callers
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
-from pyredis_cluster.finders.report.results import Case
+from pyredis_cluster.finders.report.results import MatchedRun
 from pyredis_cluster.finders.report.search_report import Report
 from pyredis_cluster.finders.search import Request, Search
 
@@ -51,10 +51,10 @@ class BugSearch:
         )
 
         async def work(own: Suite, advance: Callable[[], object]) -> None:
-            await search.work(lambda trial: self.runner.quietly(own, trial, usual), advance)
+            await search.work(lambda spec: self.runner.quietly(own, spec, usual), advance)
 
         try:
-            await search.complete_plan(lambda trial: self.runner.quietly(suite, trial, usual))
+            await search.complete_plan(lambda spec: self.runner.quietly(suite, spec, usual))
             await self.runner.in_jobs(suite, len(search.plan), work)
         except InterruptedRunError:
             search.results.interrupt()
@@ -68,7 +68,7 @@ class BugSearch:
         return -suite.command.interrupted_by or int(bool(report.failures))
 
 
-def _replay(case: Case) -> str:
-    if case.shows_in_test:
-        return f"the same command line with --fault-at {case.point} instead of --find-bugs"
-    return f"the same command line with --fault-at {case.point}"
+def _replay(matched: MatchedRun) -> str:
+    if matched.shows_in_test:
+        return f"the same command line with --fault-at {matched.point} instead of --find-bugs"
+    return f"the same command line with --fault-at {matched.point}"

@@ -22,7 +22,7 @@ _QUEUE: Final = (*_CONSUMING, "push")
 
 @dataclass(frozen=True)
 class Evidence:
-    """`run` has reached its point. `follow_up` is a further run that some failures need; see `Trial`."""
+    """`run` has reached its point. `follow_up` is a further run that some failures need; see `RunSpec`."""
 
     normal: Run
     run: Run

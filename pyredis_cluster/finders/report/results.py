@@ -14,7 +14,7 @@ _INTERRUPTED: Final = "after the interruption"
 
 
 @dataclass(kw_only=True)
-class Suspect:
+class ReportedRun:
     """A run that a policy reports. The engine confirms one of each `group` that `needs_proof`."""
 
     group: str
@@ -26,7 +26,7 @@ class Suspect:
 
 
 @dataclass(kw_only=True)
-class Case(Suspect):
+class MatchedRun(ReportedRun):
     """One run that a rule has matched. Most fields are those of the JSON report."""
 
     rule: str
@@ -101,7 +101,7 @@ class Results(Tally):
     retries: int = 0
     chosen: list[str] = field(default_factory=list)
     possible: list[str] = field(default_factory=list)
-    cases: list[Case] = field(default_factory=list)
+    matched_runs: list[MatchedRun] = field(default_factory=list)
     unrepeatable: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
     functions: set[str] = field(default_factory=set)
@@ -137,11 +137,13 @@ class Results(Tally):
     def export(self) -> dict[str, Any]:
         """All fields, for `merge` in another process."""
         counts = {"not_reached": dict(self.not_reached), "left_out": dict(self.left_out)}
-        return vars(self) | counts | {"cases": list(map(asdict, self.cases))}
+        return vars(self) | counts | {"matched_runs": list(map(asdict, self.matched_runs))}
 
     def merge(self, exported: dict[str, Any]) -> None:
         """Add the result of `export`."""
-        for name, value in (exported | {"cases": [Case(**each) for each in exported["cases"]]}).items():
+        for name, value in (
+            exported | {"matched_runs": [MatchedRun(**each) for each in exported["matched_runs"]]}
+        ).items():
             if isinstance(own := getattr(self, name), Counter | set):
                 own.update(value)
             else:

@@ -16,7 +16,7 @@ from pyredis_cluster.finders.judge.rules import RULES
 from pyredis_cluster.finders.judge.rules.rule import Level
 from pyredis_cluster.finders.points import DIFFERING
 from pyredis_cluster.finders.report.ignore_comments import COMMENT
-from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, notes_on
 from pyredis_cluster.finders.report.unchecked import Functions, full_listing, is_out_of_time, short_listing
 from pyredis_cluster.printable import printable
@@ -38,7 +38,7 @@ _PUBLIC: Final = (
     *("condition", "text", "line", "seen", "story", "advice"),
 )
 
-Finding = list[Case]
+Finding = list[MatchedRun]
 """The cases with one cause, the one to show first."""
 
 
@@ -48,7 +48,7 @@ class Report:
     def __init__(
         self,
         results: Results,
-        replay: Callable[[Case], str],
+        replay: Callable[[MatchedRun], str],
         *,
         for_run: bool,
         strict_option: str,
@@ -57,15 +57,19 @@ class Report:
         self._results, self._replay, self._for_run, self._is_verbose = results, replay, for_run, is_verbose
         self._strict_option = strict_option
         self._listing_option = "--faults-json" if for_run else "-v"
-        cases = [case for case in results.cases if not (case.is_void or case.is_ignored)]
-        self._ignored = _grouped(case for case in results.cases if case.is_ignored)
-        self._dismissed = [case for case in cases if case.level == Level.DISMISSED.value]
-        self._reported = [case for case in cases if case.level != Level.DISMISSED.value]
-        new = [case for case in self._reported if not case.is_known]
-        self._findings = _grouped(case for case in new if not case.is_flaky)
-        failing = {case.group for case, *_ in self._findings if case.fails}
-        self._flaky = _grouped(case for case in new if case.is_flaky and case.group not in failing)
-        self._known = _grouped(case for case in self._reported if case.is_known)
+        matched_runs = [
+            matched for matched in results.matched_runs if not (matched.is_void or matched.is_ignored)
+        ]
+        self._ignored = _grouped(matched for matched in results.matched_runs if matched.is_ignored)
+        self._dismissed = [matched for matched in matched_runs if matched.level == Level.DISMISSED.value]
+        self._reported = [matched for matched in matched_runs if matched.level != Level.DISMISSED.value]
+        new = [matched for matched in self._reported if not matched.is_known]
+        self._findings = _grouped(matched for matched in new if not matched.is_flaky)
+        failing = {matched.group for matched, *_ in self._findings if matched.fails}
+        self._flaky = _grouped(
+            matched for matched in new if matched.is_flaky and matched.group not in failing
+        )
+        self._known = _grouped(matched for matched in self._reported if matched.is_known)
         self._closing: list[str] = []
         self.failures = {_heading(each[0]): self._block(each) for each in self._findings if each[0].fails}
         """The title and text of each reason for the exit code 1."""
@@ -81,23 +85,24 @@ class Report:
                 json_path.parent.mkdir(parents=True, exist_ok=True)
                 json_path.write_text(json.dumps(self._as_json(), indent=2) + "\n", "utf-8")
             if baseline.updates and self._results.tried:
-                entries = [entry for case in self._reported for entry in case.entries]
+                entries = [entry for matched in self._reported for entry in matched.entries]
                 self._closing.append(
-                    baseline.save(entries, [case.superseded for case in self._results.cases])
+                    baseline.save(entries, [matched.superseded for matched in self._results.matched_runs])
                 )
                 if self._results.is_interrupted or self._results.errors:
                     self._closing.append("The search has stopped early, so update the baseline again.")
-                for case, *_ in self._findings:
-                    self.failures.pop(_heading(case), None)
+                for matched, *_ in self._findings:
+                    self.failures.pop(_heading(matched), None)
         except OSError as error:
             self._closing.append(f"A file was not written: {error}")
             self.failures["a file was not written"] = str(error)
 
     def __str__(self) -> str:
-        unlisted = [("flaky", case) for case, *_ in self._flaky]
-        unlisted += [("dismissed", case) for case in self._dismissed if self._is_verbose]
+        unlisted = [("flaky", matched) for matched, *_ in self._flaky]
+        unlisted += [("dismissed", matched) for matched in self._dismissed if self._is_verbose]
         lines = [
-            f"{word} {case.rule} at {case.site}; replay: {self._replay(case)}" for word, case in unlisted
+            f"{word} {matched.rule} at {matched.site}; replay: {self._replay(matched)}"
+            for word, matched in unlisted
         ]
         ending = [*self._notes(), *self._hints(), *self._closing, self._summary()]
         blocks = [
@@ -108,31 +113,33 @@ class Report:
         ]
         return printable("\n\n".join(filter(None, blocks)))
 
-    def _block(self, cases: Finding) -> str:
-        case, sites = cases[0], _sites_of(cases)
-        if RULES[case.rule].is_general:
+    def _block(self, matched_runs: Finding) -> str:
+        matched, sites = matched_runs[0], _sites_of(matched_runs)
+        if RULES[matched.rule].is_general:
             rows = {
                 "at": ", ".join(self._some(sites)),
-                "example": case.condition,
-                "then": "\n".join(case.seen),
+                "example": matched.condition,
+                "then": "\n".join(matched.seen),
             }
             # The example must not hide another class of exception.
-            others = {each.exception.partition(":")[0]: each for each in reversed(cases) if each.exception}
+            others = {
+                each.exception.partition(":")[0]: each for each in reversed(matched_runs) if each.exception
+            }
             seen = [f"{each.exception[:_WIDTH]} ({each.site})" for each in reversed(others.values())]
-            rows |= {"output": _result(case)} if self._for_run else {"test": "\n".join(self._some(seen))}
+            rows |= {"output": _result(matched)} if self._for_run else {"test": "\n".join(self._some(seen))}
         else:
             rows = {
-                "when": case.condition.removeprefix("when "),
-                "then": "\n".join(case.seen),
-                "output" if self._for_run else "test": _result(case),
-                "events": "\n".join(_shortened(_events(case))),
+                "when": matched.condition.removeprefix("when "),
+                "then": "\n".join(matched.seen),
+                "output" if self._for_run else "test": _result(matched),
+                "events": "\n".join(_shortened(_events(matched))),
                 "also at": ", ".join(self._some(sites[1:])),
             }
-        rows |= {"fix": case.advice, "replay": self._replay(case)}
+        rows |= {"fix": matched.advice, "replay": self._replay(matched)}
         lines = [
             f"  {name + ':':9}{textwrap.indent(text, ' ' * 11)[11:]}" for name, text in rows.items() if text
         ]
-        return "\n".join([_heading(case), *lines])
+        return "\n".join([_heading(matched), *lines])
 
     def _some(self, texts: list[str]) -> list[str]:
         is_cut = len(texts) > _MOST_LISTED and not self._is_verbose
@@ -169,7 +176,7 @@ class Report:
             yield from full_listing(results)
         else:
             yield from short_listing(results, self._listing_option)
-        if counts := Counter(case.rule for case in self._dismissed).most_common():
+        if counts := Counter(matched.rule for matched in self._dismissed).most_common():
             listing = "" if self._is_verbose else f" ({self._listing_option} lists them)"
             yield f"Dismissed as expected{listing}: {', '.join(f'{count} {rule}' for rule, count in counts)}."
 
@@ -177,15 +184,17 @@ class Report:
         """How to accept a finding, and why warnings fail the run."""
         prefix, failing = "--" if self._for_run else "--redis-", [x for x, *_ in self._findings if x.fails]
         yield from self._some(self._without_effect())
-        for case, *_ in self._findings[:1]:
-            if case.function:
-                yield f"To accept a finding, add `{COMMENT.format(case.rule)}` to the reported line."
+        for matched, *_ in self._findings[:1]:
+            if matched.function:
+                yield f"To accept a finding, add `{COMMENT.format(matched.rule)}` to the reported line."
             else:
                 yield f"To accept these findings, use {prefix}baseline FILE with {prefix}baseline-update."
             yield from [] if self._for_run else ["To leave a test out, mark it with redis_no_bug_search."]
-        if any(case.rule in _OF_CACHES for case, *_ in self._findings):
+        if any(matched.rule in _OF_CACHES for matched, *_ in self._findings):
             yield f"If the keys are only a cache, declare them with {prefix}cache-keys PATTERN."
-        if any(case.level == Level.WARNING.value and _heading(case) in self.failures for case in failing):
+        if any(
+            matched.level == Level.WARNING.value and _heading(matched) in self.failures for matched in failing
+        ):
             yield (
                 f"Warnings fail this run, because of {self._strict_option}."
                 f" To fail only on errors, pass {prefix}fail-on=error."
@@ -222,7 +231,7 @@ class Report:
         return ". ".join(sentences) + "."
 
     def _findings_text(self) -> str:
-        levels = Counter(case.level for case, *_ in self._findings)
+        levels = Counter(matched.level for matched, *_ in self._findings)
         text = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
         if self._known:
             text += f"; {len(self._known)} more in the baseline"
@@ -250,7 +259,7 @@ class Report:
         copied = ("tests", "points", "tried", "breaks", "retries", "not_reached", "left_out")
         return {
             **{name: list(map(self._described, groups)) for name, groups in lists.items()},
-            "failed": [case.point for cases in self._findings for case in cases],
+            "failed": [matched.point for matched_runs in self._findings for matched in matched_runs],
             **{name: getattr(results, name) for name in (*copied, "errors", "unrepeatable")},
             "unchecked": [dict(zip(_OF_UNCHECKED, each, strict=True)) for each in results.unchecked],
             "functions": Functions.of(results)._asdict(),
@@ -261,32 +270,33 @@ class Report:
             ],
         }
 
-    def _described(self, cases: Finding) -> dict[str, Any]:
+    def _described(self, matched_runs: Finding) -> dict[str, Any]:
         return {
-            **{name: getattr(cases[0], name) for name in _PUBLIC},
-            "also_at": _sites_of(cases)[1:],
-            "replay": self._replay(cases[0]),
+            **{name: getattr(matched_runs[0], name) for name in _PUBLIC},
+            "also_at": _sites_of(matched_runs)[1:],
+            "replay": self._replay(matched_runs[0]),
             "runs": [
                 {"test": each.test, "point": each.point, "site": each.site, "entry": each.entries[0]}
-                for each in cases
+                for each in matched_runs
             ],
         }
 
 
-def _grouped(cases: Iterable[Case]) -> list[Finding]:
+def _grouped(matched_runs: Iterable[MatchedRun]) -> list[Finding]:
     """Errors come first, in the order of the rules."""
     groups: dict[str, Finding] = {}
-    for case in sorted(
-        cases, key=lambda case: (case.level, not case.fails, not case.is_confirmed, case.effort)
+    for matched in sorted(
+        matched_runs,
+        key=lambda matched: (matched.level, not matched.fails, not matched.is_confirmed, matched.effort),
     ):
-        groups.setdefault(case.group, []).append(case)
+        groups.setdefault(matched.group, []).append(matched)
     return sorted(
         groups.values(), key=lambda each: (each[0].level, [*RULES].index(each[0].rule), _padded(each[0].site))
     )
 
 
-def _sites_of(cases: Finding) -> list[str]:
-    return list(dict.fromkeys(site for case in cases for site in (case.site, case.call_site)))
+def _sites_of(matched_runs: Finding) -> list[str]:
+    return list(dict.fromkeys(site for matched in matched_runs for site in (matched.site, matched.call_site)))
 
 
 def _padded(site: str) -> str:
@@ -294,25 +304,25 @@ def _padded(site: str) -> str:
     return f"{path}:{line:>6}"
 
 
-def _heading(case: Case) -> str:
-    rule = RULES[case.rule]
-    place = f" at {case.site}{f', in {case.function}' if case.function else ''}"
+def _heading(matched: MatchedRun) -> str:
+    rule = RULES[matched.rule]
+    place = f" at {matched.site}{f', in {matched.function}' if matched.function else ''}"
     if rule.is_general:
-        cause = case.group.removeprefix(rule.name).strip()
+        cause = matched.group.removeprefix(rule.name).strip()
         place = cause and f" with {cause}"
-    return f"{case.level} {rule.name}: {rule.title}{place}"
+    return f"{matched.level} {rule.name}: {rule.title}{place}"
 
 
-def _events(case: Case) -> list[str]:
-    if case.point.startswith(Fault.OUTAGE.kind):
+def _events(matched: MatchedRun) -> list[str]:
+    if matched.point.startswith(Fault.OUTAGE.kind):
         return []  # Their times would mislead, because the client's pauses were skipped.
-    _request, *events = case.story or [""]
+    _request, *events = matched.story or [""]
     return [line.strip() for line in events if not line.endswith(" is stopped")]
 
 
-def _result(case: Case) -> str:
-    lines = [line[:_WIDTH] + "..." * (len(line) > _WIDTH) for line in _shortened(case.text.splitlines())]
-    return "\n".join([f"fails at {case.line}", *lines] if case.line else lines)
+def _result(matched: MatchedRun) -> str:
+    lines = [line[:_WIDTH] + "..." * (len(line) > _WIDTH) for line in _shortened(matched.text.splitlines())]
+    return "\n".join([f"fails at {matched.line}", *lines] if matched.line else lines)
 
 
 def _shortened(lines: list[str]) -> list[str]:

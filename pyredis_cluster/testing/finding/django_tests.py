@@ -9,12 +9,12 @@ import pytest
 
 def flushes_database(item: pytest.Item) -> bool:
     """Whether this is a transactional test of Django or pytest-django, which commits its writes."""
-    cases = sys.modules.get("django.test.testcases")
-    if cases is None:
+    matched_runs = sys.modules.get("django.test.testcases")
+    if matched_runs is None:
         return False
     kind = getattr(item, "cls", None)
-    if kind is not None and issubclass(kind, cases.TransactionTestCase):
-        return not issubclass(kind, cases.TestCase)
+    if kind is not None and issubclass(kind, matched_runs.TransactionTestCase):
+        return not issubclass(kind, matched_runs.TestCase)
     if not {"transactional_db", "live_server"}.isdisjoint(getattr(item, "fixturenames", ())):
         return True
     marker = item.get_closest_marker("django_db")

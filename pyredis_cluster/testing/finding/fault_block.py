@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import KINDS, OUTAGE_S, checked_kinds
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import BUDGET, Choice
@@ -111,9 +111,9 @@ def try_faults(
     campaign = Campaign(choice, first.record())
     replay = 'at="{}"'.format
 
-    async def execute(trial: Trial) -> Run:
+    async def execute(spec: RunSpec) -> Run:
         errors = []
-        with injecting(trial.point, trial.limit_s, choice) as injector:
+        with injecting(spec.point, spec.limit_s, choice) as injector:
             try:
                 test()
             except (Exception, TookTooLong) as error:
@@ -127,6 +127,6 @@ def try_faults(
         raise
     # Released tests compare the texts for the default kinds.
     notes = [] if campaign.point_count and set(choice.kinds) <= set(KINDS) else campaign.notes()
-    if campaign.suspects or not campaign.point_count or campaign.has_tried_nothing:
+    if campaign.reported_runs or not campaign.point_count or campaign.has_tried_nothing:
         raise AssertionError(campaign.report(replay, notes))
     return "\n".join([*notes, campaign.summary()])

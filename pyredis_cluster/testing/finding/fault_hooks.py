@@ -10,16 +10,16 @@ import pytest
 
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.texts import NO_REQUESTS, condition_of, listener_text, notes_on
 from pyredis_cluster.finders.strict import Campaign
-from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, without_pytest_timeout
 from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
+from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, without_pytest_timeout
 from pyredis_cluster.testing.finding.options import MARKER
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
@@ -46,9 +46,9 @@ class FaultHooks:
     With `is_for_all`, tests without the marker get faults, too, and the run fails if none is tried.
     """
 
-    def __init__(self, config: pytest.Config, attempts: Attempts, *, is_for_all: bool) -> None:
+    def __init__(self, config: pytest.Config, runner: ItemRunner, *, is_for_all: bool) -> None:
         self._options = FaultOptions(config)
-        self._attempts = attempts
+        self._runner = runner
         self._is_for_all = is_for_all
         self._tried_count = 0
         self.has_tried_nothing = False
@@ -81,11 +81,11 @@ class FaultHooks:
         try:
             choice, allowed = self._choice_of(marker)
         except ValueError as error:
-            reports = self._attempts.run(item, Attempt(None, None, self._options.choice)).reports
+            reports = self._runner.run(item, ActiveRun(None, None, self._options.choice)).reports
             if len(reports) == 3 and reports[1].passed:
                 reports[1] = _failed(item, reports[1], f"{MARKER}: {error}")
             return reports
-        first = self._attempts.run(item, Attempt(self._options.replayed, None, choice))
+        first = self._runner.run(item, ActiveRun(self._options.replayed, None, choice))
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
         if marker is None and not (has_servers or first.run.requests):
             return first.reports
@@ -96,25 +96,25 @@ class FaultHooks:
         return first.reports
 
     def _try_all(
-        self, item: pytest.Item, first: Attempt, allowed: AllowedErrors, *, is_marked: bool
+        self, item: pytest.Item, first: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
         (setup, call, teardown), choice = first.reports, first.choice
         campaign = Campaign(choice, first.run)
         without_pytest_timeout(item)
 
-        async def execute(trial: Trial) -> Run:
-            attempt = self._attempts.run(item, Attempt(trial.point, trial.limit_s, choice))
-            call.duration += sum(report.duration for report in attempt.reports)
-            if attempt.error is not None and not isinstance(attempt.error, pytest.skip.Exception):
-                return attempt.run.failed_with(attempt.error, allowed)
-            return attempt.run
+        async def execute(spec: RunSpec) -> Run:
+            active = self._runner.run(item, ActiveRun(spec.point, spec.limit_s, choice))
+            call.duration += sum(report.duration for report in active.reports)
+            if active.error is not None and not isinstance(active.error, pytest.skip.Exception):
+                return active.run.failed_with(active.error, allowed)
+            return active.run
 
         with Progress(item.config, len(campaign.plan)) as progress:
             try:
                 at_once(campaign.work(execute, progress.advance))
             except KeyboardInterrupt:
                 self._is_interrupted = True
-        if campaign.suspects or (is_marked and campaign.has_tried_nothing and not self._is_interrupted):
+        if campaign.reported_runs or (is_marked and campaign.has_tried_nothing and not self._is_interrupted):
 
             def replay(point: Point) -> str:
                 return replay_command(item.config, item.nodeid, str(point))
@@ -160,9 +160,9 @@ def _needs_fork(item: pytest.Item) -> bool:
     return item.get_closest_marker("forked") is not None and hasattr(item.config.option, "forked")
 
 
-def _of_replay(attempt: Attempt) -> _Tally:
-    run = attempt.run
-    outcome = f"{'passes' if attempt.error is None else 'fails'} {condition_of(run)}"
+def _of_replay(active: ActiveRun) -> _Tally:
+    run = active.run
+    outcome = f"{'passes' if active.error is None else 'fails'} {condition_of(run)}"
     return _Tally(
         int(run.hit is not None), 1, "; ".join([outcome, *map(listener_text, run.injection.listeners)]), True
     )

@@ -15,7 +15,7 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.undo_log import Copies
-    from pyredis_cluster.testing.finding.attempts import Attempts
+    from pyredis_cluster.testing.finding.item_runner import ItemRunner
     from pyredis_cluster.testing.servers.base import Hosted
 
 
@@ -26,8 +26,8 @@ class FirstData:
     then starts from the data of its first setup, and keeps what it writes differently, such as a random id.
     """
 
-    def __init__(self, config: pytest.Config, attempts: Attempts) -> None:
-        self._attempts = attempts
+    def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
+        self._runner = runner
         self._checkpoints: dict[Hosted[Any], dict[Hashable, Checkpoint]] = {}
         """The data of each group of servers at some moments: the start of a test, or a fixture's setup."""
         self._differences: dict[Hashable, dict[Hosted[Any], Copies]] = {}
@@ -55,7 +55,7 @@ class FirstData:
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Begin a run, at the latest after its fixtures."""
         self._starting, self._running = item, None
-        self._is_repeated = item in self._seen and self._attempts.current is not None
+        self._is_repeated = item in self._seen and self._runner.current is not None
         self._seen.add(item)
         if (yield).excinfo is None:
             self._begin_test()

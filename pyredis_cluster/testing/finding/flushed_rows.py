@@ -50,10 +50,10 @@ class FlushedRows:
         case_class = importlib.import_module("django.test").TransactionTestCase
         usual = vars(case_class)["_fixture_setup"]
 
-        def set_up(case: Any) -> None:
-            for alias in case._databases_names(include_mirrors=False):
+        def set_up(matched: Any) -> None:
+            for alias in matched._databases_names(include_mirrors=False):
                 self._expect_flush(alias)
-            getattr(usual, "__func__", usual)(case)
+            getattr(usual, "__func__", usual)(matched)
 
         patches = pytest.MonkeyPatch()
         self._config.add_cleanup(patches.undo)

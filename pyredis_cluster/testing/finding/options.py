@@ -238,14 +238,14 @@ def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
 
 
 def _attempts_of(config: pytest.Config) -> Any:
-    from pyredis_cluster.testing.finding.attempts import Attempts
     from pyredis_cluster.testing.finding.first_data import FirstData
+    from pyredis_cluster.testing.finding.item_runner import ItemRunner
 
     if not config.pluginmanager.has_plugin(_ATTEMPTS):
-        config.pluginmanager.register(attempts := Attempts(), _ATTEMPTS)
+        config.pluginmanager.register(runner := ItemRunner(), _ATTEMPTS)
         try:
             if keeps_data(config) or config.option.redis_replace_fakeredis:
-                config.pluginmanager.register(FirstData(config, attempts))
+                config.pluginmanager.register(FirstData(config, runner))
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
     return config.pluginmanager.get_plugin(_ATTEMPTS)

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 import pytest
 from _pytest.debugging import post_mortem
 
-from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.guard.boundary import Boundary
 from pyredis_cluster.finders.guard.guard import Guard
 from pyredis_cluster.finders.guard.rehearsal import CallId, Rehearsal
@@ -24,9 +24,9 @@ from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.attempts import Attempt
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
 from pyredis_cluster.testing.finding.django_tests import flushes_database
+from pyredis_cluster.testing.finding.item_runner import ActiveRun
 
 _NOT_REHEARSED: Final = Obstacle(
     "their tests fail while the search watches their effects",
@@ -45,25 +45,25 @@ class _Permissions(NamedTuple):
 class PairRuns:
     """`attempt` runs a test once."""
 
-    def __init__(self, attempt: Callable[[pytest.Item, Attempt], Attempt], caches: Caches) -> None:
-        self._attempt = attempt
+    def __init__(self, active: Callable[[pytest.Item, ActiveRun], ActiveRun], caches: Caches) -> None:
+        self._active = active
         self._caches = caches
         self._has_debugged = False
         self._permissions: dict[Test, _Permissions] = {}
 
-    def run(self, item: pytest.Item, trial: Trial) -> Run:
+    def run(self, item: pytest.Item, spec: RunSpec) -> Run:
         """Make the run of a `concurrent_call`. Whether the test passes afterwards does not matter."""
         began_s = real_time.monotonic()
-        run = self._run_if_safe(item, trial)
-        return replace(run, duration_s=real_time.monotonic() - began_s, passwords=trial.test.run.passwords)
+        run = self._run_if_safe(item, spec)
+        return replace(run, duration_s=real_time.monotonic() - began_s, passwords=spec.test.run.passwords)
 
-    def _run_if_safe(self, item: pytest.Item, trial: Trial) -> Run:
-        if trial.test not in self._permissions:
-            self._permissions[trial.test] = self._rehearse(item, trial)
-        obstacles, allows_sql_writes, handover_lines = self._permissions[trial.test]
-        for call in trial.calls:
+    def _run_if_safe(self, item: pytest.Item, spec: RunSpec) -> Run:
+        if spec.test not in self._permissions:
+            self._permissions[spec.test] = self._rehearse(item, spec)
+        obstacles, allows_sql_writes, handover_lines = self._permissions[spec.test]
+        for call in spec.calls:
             if obstacle := obstacles.get((call.place, call.occurrence), DIFFERING):
-                return Run(injection=Injection(trial.point, obstacle=obstacle))
+                return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
         boundary = Boundary(refusals.append, _scratch_of(item))
@@ -74,13 +74,13 @@ class PairRuns:
             allows_sql_writes=allows_sql_writes,
         )
         with guard.installed():
-            pair = self._search(item, trial, guard)
+            pair = self._search(item, spec, guard)
         if refusals:  # A call that was ended by force proves nothing.
-            return Run(injection=Injection(trial.point, obstacle=refusals[0]))
-        hit = None if pair.obstacle and not pair.overlaps else trial.calls[0].requests[0]
-        return Run(injection=Injection(trial.point, hit, pair.obstacle), overlaps=pair.overlaps)
+            return Run(injection=Injection(spec.point, obstacle=refusals[0]))
+        hit = None if pair.obstacle and not pair.overlaps else spec.calls[0].requests[0]
+        return Run(injection=Injection(spec.point, hit, pair.obstacle), overlaps=pair.overlaps)
 
-    def _rehearse(self, item: pytest.Item, trial: Trial) -> _Permissions:
+    def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
         """Run the test without extra calls, and watch its effects."""
         rehearsal = Rehearsal()
         handover_lines: set[str] = set()
@@ -93,15 +93,15 @@ class PairRuns:
                 yield
 
         with guard.installed():
-            attempt = self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching))
+            active = self._active(item, ActiveRun(None, spec.limit_s, Choice(), watching))
         obstacles = rehearsal.obstacles()
-        if attempt.error is not None:  # The rest of the test was not seen.
+        if active.error is not None:  # The rest of the test was not seen.
             obstacles = {call: obstacle or _NOT_REHEARSED for call, obstacle in obstacles.items()}
         return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, handover_lines)
 
-    def _search(self, item: pytest.Item, trial: Trial, guard: Guard) -> PairTracer:
+    def _search(self, item: pytest.Item, spec: RunSpec, guard: Guard) -> PairTracer:
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
-        pair = PairTracer(trial.calls, self._caches, guard, keeps_stack=keeps_stack)
+        pair = PairTracer(spec.calls, self._caches, guard, keeps_stack=keeps_stack)
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
@@ -110,9 +110,9 @@ class PairRuns:
             if pair.stopped:
                 race, stop = pair.stopped
                 self._has_debugged = True
-                _debug(item.config, quoted(trial.test.run, race_text(race)), stop)
+                _debug(item.config, quoted(spec.test.run, race_text(race)), stop)
 
-        self._attempt(item, Attempt(None, trial.limit_s, Choice(), watching))
+        self._active(item, ActiveRun(None, spec.limit_s, Choice(), watching))
         if pair.own_error is not None:
             raise pair.own_error
         return pair

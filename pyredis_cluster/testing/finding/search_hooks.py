@@ -21,17 +21,17 @@ from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.record.failures import Failure
-from pyredis_cluster.finders.report.results import Case, Results
+from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import Report
 from pyredis_cluster.finders.search import Request, Search, strict_option
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.attempts import Attempts, without_checks
 from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
 from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
+from pyredis_cluster.testing.finding.item_runner import ItemRunner, without_checks
 from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
@@ -52,8 +52,8 @@ class SearchHooks:
     The suite first runs as always, while its requests are recorded. The search follows the last test.
     """
 
-    def __init__(self, config: pytest.Config, attempts: Attempts) -> None:
-        self._config, self._attempts = config, attempts
+    def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
+        self._config, self._runner = config, runner
         self._options = options = FaultOptions(config)
         choice = replace(options.choice, **{"budget": _BUDGET} | options.overrides)
         choice.kinds = search_kinds(options.kinds)
@@ -83,8 +83,8 @@ class SearchHooks:
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Record the requests of a test. One with the marker `redis_faults` has its own runs."""
         is_excluded = item.get_closest_marker(NO_SEARCH) is not None
-        self._excluded += is_excluded and self._attempts.current is None
-        if is_excluded or self._attempts.current is not None or self._forked.is_in_child:
+        self._excluded += is_excluded and self._runner.current is None
+        if is_excluded or self._runner.current is not None or self._forked.is_in_child:
             yield
             return
         with injector_in_place(None, self._request.choice, finds_lines=True) as injector:
@@ -130,8 +130,8 @@ class SearchHooks:
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
         time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
         search = Search(list(self._tests.values()), request, time)
-        runs = SearchRuns(self._attempts, self._items, request, self._options.allowed_errors, self._rows)
-        self._attempts.hides_reports = True
+        runs = SearchRuns(self._runner, self._items, request, self._options.allowed_errors, self._rows)
+        self._runner.hides_reports = True
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
             terminal.write("\nSearching for bugs ...", flush=True)
@@ -179,8 +179,10 @@ class SearchHooks:
             elif self._report.failures:
                 session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
-    def _replay(self, case: Case) -> str:
-        return replay_command(self._config, case.test, case.point, with_search=not case.shows_in_test)
+    def _replay(self, matched: MatchedRun) -> str:
+        return replay_command(
+            self._config, matched.test, matched.point, with_search=not matched.shows_in_test
+        )
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         """Show the report."""

@@ -13,7 +13,7 @@ from typing import Final
 import pytest
 
 from pyredis_cluster.finders import frameworks
-from pyredis_cluster.finders.engine import Trial
+from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
@@ -25,9 +25,9 @@ from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.search import Request
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.attempts import Attempt, Attempts, call_again
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
+from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, call_again
 from pyredis_cluster.testing.finding.pair_runs import PairRuns
 from pyredis_cluster.testing.finding.time_limit import ended_after
 from pyredis_cluster.testing.loop_thread import SHARED
@@ -43,29 +43,29 @@ class SearchRuns:
 
     def __init__(
         self,
-        attempts: Attempts,
+        runner: ItemRunner,
         items: Mapping[str, pytest.Item],
         request: Request,
         allowed: AllowedErrors,
         rows: FlushedRows,
     ) -> None:
-        self._attempts, self._items, self._allowed = attempts, items, allowed
+        self._runner, self._items, self._allowed = runner, items, allowed
         self._rows = rows
         self._latest: pytest.Item | None = None
         self._choice = request.choice
-        self._pairs = PairRuns(self._attempt, request.caches)
+        self._pairs = PairRuns(self._active, request.caches)
         self._recovered: set[object] = set()
         """The functions and faults after which a second call has worked."""
 
-    async def execute(self, trial: Trial) -> Run:
+    async def execute(self, spec: RunSpec) -> Run:
         """Make one run. An exception of our own code is propagated."""
-        item = self._items[trial.test.name]
+        item = self._items[spec.test.name]
         self._tear_down_for(item)
         self._latest = item
-        if trial.calls:
-            return self._pairs.run(item, trial)
-        run = self._run(item, trial)
-        if trial.point is not None and run.injection.obstacle is _SLOW_FIXTURE:
+        if spec.calls:
+            return self._pairs.run(item, spec)
+        run = self._run(item, spec)
+        if spec.point is not None and run.injection.obstacle is _SLOW_FIXTURE:
             return replace(run, failure=None)  # The fault has not begun, so it has caused no hang.
         return run
 
@@ -79,53 +79,53 @@ class SearchRuns:
         """End the latest test's fixtures that `node` does not share. The suite has reported their errors."""
         if self._latest is None:
             return
-        limited = self._attempts.limiting_fixtures(self._latest, Attempt(None, 0, self._choice))
+        limited = self._runner.limiting_fixtures(self._latest, ActiveRun(None, 0, self._choice))
         with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
             node.session._setupstate.teardown_exact(node)  # type: ignore[arg-type]
 
-    def _run(self, item: pytest.Item, trial: Trial) -> Run:
-        options = {"finds_lines": True, "is_detailed": True, "is_follow_up": trial.is_follow_up}
+    def _run(self, item: pytest.Item, spec: RunSpec) -> Run:
+        options = {"finds_lines": True, "is_detailed": True, "is_follow_up": spec.is_follow_up}
         runs: list[Run] = []
-        watch = partial(self._watching, item, trial, runs)
-        attempt = self._attempt(item, Attempt(trial.point, trial.limit_s, self._choice, watch, options))
-        run = attempt.run
-        if len(attempt.reports) < 3 and attempt.error is not None:
-            run = _of_failed_setup(trial, attempt.error)
+        watch = partial(self._watching, item, spec, runs)
+        active = self._active(item, ActiveRun(spec.point, spec.limit_s, self._choice, watch, options))
+        run = active.run
+        if len(active.reports) < 3 and active.error is not None:
+            run = _of_failed_setup(spec, active.error)
         elif runs:
             run = replace(runs[-1], injection=run.injection)
         if run.has_large_values or (run.failure is not None and run.failure.is_endless):
-            del attempt
+            del active
             # Free large values, and run the `finally` blocks of abandoned tasks, which may undo patches.
             gc.collect()
         return run
 
-    def _attempt(self, item: pytest.Item, attempt: Attempt) -> Attempt:
-        self._attempt_once(item, attempt)
-        has_stalled_in_setup = attempt.injector is None and isinstance(attempt.error, TookTooLong)
-        if has_stalled_in_setup and attempt.point is None:  # One stall must not exclude the whole test.
-            return self._attempt_once(item, replace(attempt, error=None))
-        return attempt
+    def _active(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
+        self._attempt_once(item, active)
+        has_stalled_in_setup = active.injector is None and isinstance(active.error, TookTooLong)
+        if has_stalled_in_setup and active.point is None:  # One stall must not exclude the whole test.
+            return self._attempt_once(item, replace(active, error=None))
+        return active
 
-    def _attempt_once(self, item: pytest.Item, attempt: Attempt) -> Attempt:
+    def _attempt_once(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
         self._rows.restore(item)
-        injector = self._attempts.run(item, attempt).injector
+        injector = self._runner.run(item, active).injector
         for framework in frameworks.in_use():
             framework.clean_up()
         if injector and injector.own_error:  # pytest has taken it for a failure of the test.
             raise injector.own_error
-        return attempt
+        return active
 
     @contextlib.contextmanager
     def _watching(
         self,
         item: pytest.Item,
-        trial: Trial,
+        spec: RunSpec,
         runs: list[Run],
         injector: Injector,
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
         """A context for the call of a test, which adds to `runs` while the fixtures and the fault last."""
-        is_undone = bool(trial.point or trial.is_follow_up)
+        is_undone = bool(spec.point or spec.is_follow_up)
         groups = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
         earlier = [SHARED.call(Checkpoint, group.deployment) for group in groups * is_undone]
         injector.tracer = Tracer(partial(_end_outage, injector))
@@ -141,31 +141,29 @@ class SearchRuns:
             # Servers that the test starts itself have stopped, and so have their clients.
             if not earlier or injector.deployment not in (None, *(each.deployment for each in earlier)):
                 return
-            subject = (
-                trial.point and run.hit and (trial.point.fault, run.hit.caller.function or run.hit.shape)
-            )
-            is_checked = _needs_second_call(trial, run) and subject not in self._recovered
-            if is_checked or trial.is_follow_up:
+            subject = spec.point and run.hit and (spec.point.fault, run.hit.caller.function or run.hit.shape)
+            is_checked = _needs_second_call(spec, run) and subject not in self._recovered
+            if is_checked or spec.is_follow_up:
                 injector.cut_short(only_passing=True)
                 SHARED.run(injector.subside())
             if is_checked:
-                relapse = _relapse_of(item, earlier, trial)
+                relapse = _relapse_of(item, earlier, spec)
                 runs.append(replace(run, second_call=injector.second_call(relapse)))
                 if subject and relapse is None:
                     self._recovered.add(subject)
 
 
-def _of_failed_setup(trial: Trial, error: BaseException) -> Run:
+def _of_failed_setup(spec: RunSpec, error: BaseException) -> Run:
     """The record of a run whose test was never called. Raises RuntimeError if our own fixture has failed."""
     failure = Failure.of(error)
     if isinstance(error, TookTooLong):
         obstacle = _SLOW_FIXTURE
     elif _is_ours(error):
-        raise RuntimeError(f"the servers could not be prepared for {trial.test.name}") from error
+        raise RuntimeError(f"the servers could not be prepared for {spec.test.name}") from error
     else:
-        reason = f"a fixture fails after an earlier fault ({quoted(trial.test.run, failure.headline)})"
+        reason = f"a fixture fails after an earlier fault ({quoted(spec.test.run, failure.headline)})"
         obstacle = Obstacle(reason, "Let the fixture clean up after a failed test.")
-    return Run(injection=Injection(trial.point, obstacle=obstacle), failure=failure)
+    return Run(injection=Injection(spec.point, obstacle=obstacle), failure=failure)
 
 
 def _end_outage(injector: Injector) -> None:
@@ -176,21 +174,21 @@ def _end_outage(injector: Injector) -> None:
             SHARED.call(lambda: None)  # Calls wait until the servers are back.
 
 
-def _needs_second_call(trial: Trial, run: Run) -> bool:
+def _needs_second_call(spec: RunSpec, run: Run) -> bool:
     """Whether the test is called again, to see whether its clients work after a connection error."""
-    if run.failure is None or trial.is_follow_up:
-        return trial.is_follow_up and trial.point is None and run.failure is None
+    if run.failure is None or spec.is_follow_up:
+        return spec.is_follow_up and spec.point is None and run.failure is None
     return bool(run.hit and not run.failure.is_endless and (run.breaks or run.failure.is_of_connection))
 
 
-def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], trial: Trial) -> Failure | None:
+def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], spec: RunSpec) -> Failure | None:
     """Call the test with the data and the client objects of its first call. Returns its last failure."""
     for _ in range(_CALLS_AFTER_FAULT):
         for data in earlier:
             SHARED.call(data.restore)
-        left_s = max(trial.end_s - real_time.monotonic(), 0)
+        left_s = max(spec.end_s - real_time.monotonic(), 0)
         try:
-            with ended_after(min(trial.limit_s, left_s), lambda text: None):
+            with ended_after(min(spec.limit_s, left_s), lambda text: None):
                 call_again(item)
         except (Exception, TookTooLong, pytest.fail.Exception, pytest.skip.Exception) as error:
             failure = Failure.of(error)

@@ -15,12 +15,12 @@ from pyredis_cluster.finders.record.runs import Listener, Sent
 from pyredis_cluster.finders.report import known
 from pyredis_cluster.finders.report.ignore_comments import IgnoreComments
 from pyredis_cluster.finders.report.interleavings import race_text
-from pyredis_cluster.finders.report.results import Case
+from pyredis_cluster.finders.report.results import MatchedRun
 from pyredis_cluster.finders.report.texts import RESENT, condition_of, quoted, sent_text
 from pyredis_cluster.finders.report.timeline import short_story
 
 
-def case_of(
+def matched_run_of(
     step: Step,
     evidence: Evidence,
     matches: list[tuple[Rule, Match]],
@@ -28,7 +28,7 @@ def case_of(
     comments: IgnoreComments,
     *,
     is_strict: bool,
-) -> Case:
+) -> MatchedRun:
     """Describe the most serious match that is new to the user. If the search `is_strict`, warnings fail."""
 
     def standing(found: tuple[Rule, Match]) -> tuple[bool, bool, bool]:
@@ -46,7 +46,7 @@ def case_of(
     fails = level is Level.ERROR or (is_strict and level is Level.WARNING and not is_excused)
     is_general = rule.is_general or level is Level.DISMISSED
     condition = condition_of(run, with_line=place.line != evidence.hit.caller.line)
-    return Case(
+    return MatchedRun(
         group=f"{rule.name} {match.cause or place.function * (not is_general)}",
         is_ignored=is_ignored,
         is_known=is_listed and level is not Level.DISMISSED,

@@ -30,7 +30,7 @@ _DECIDING_PLUGINS: Final = ("_pytest.", "pyredis_cluster.", "pytest_check.")
 
 
 @dataclass(slots=True)
-class Attempt:
+class ActiveRun:
     """One run of a test, from the setup of its fixtures to their teardown. `error` is its first exception.
 
     `options` are those of the `Injector`. Without `limit_s`, this is a run that the user sees.
@@ -53,39 +53,39 @@ class Attempt:
         return self.injector.record() if self.injector else Run(injection=Injection(self.point))
 
 
-class Attempts(ChildProcessHooks):
+class ItemRunner(ChildProcessHooks):
     """The plugin that puts the fault and the time limit around the phases of a test."""
 
     def __init__(self) -> None:
-        self.current: Attempt | None = None
+        self.current: ActiveRun | None = None
         self.hides_reports = False
         """Whether the reports of repeated runs are made without the hooks of other plugins."""
         self._fixtures_s: dict[Path, float] = {}
         """The longest normal setup or teardown in each file. Any test may have to set up a wider fixture."""
 
-    def run(self, item: pytest.Item, attempt: Attempt) -> Attempt:
+    def run(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
         """Make the attempt, and return it. Only the fixtures of the function's scope are torn down."""
         item._report_sections.clear()
         if getattr(item, "cls", None) is not None and "_instance" in vars(item):
             # A method gets a new object of its class.
             del vars(item)["_instance"]
             vars(item)["_obj"] = None
-        ending = self.ending_processes(item.config, lambda: attempt.error or attempt.run.failure)
-        processes = ending if attempt.point or attempt.limit_s else contextlib.nullcontext()
-        repeating = contextlib.nullcontext() if attempt.limit_s is None else self._repeating(item, attempt)
-        with processes, pytest.MonkeyPatch.context() as patches, connecting_for(attempt.point):
-            patches.setattr(self, "current", attempt)
+        ending = self.ending_processes(item.config, lambda: active.error or active.run.failure)
+        processes = ending if active.point or active.limit_s else contextlib.nullcontext()
+        repeating = contextlib.nullcontext() if active.limit_s is None else self._repeating(item, active)
+        with processes, pytest.MonkeyPatch.context() as patches, connecting_for(active.point):
+            patches.setattr(self, "current", active)
             with repeating:
-                attempt.reports = runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
-        return attempt
+                active.reports = runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
+        return active
 
     @contextlib.contextmanager
-    def _repeating(self, item: pytest.Item, attempt: Attempt) -> Iterator[None]:
+    def _repeating(self, item: pytest.Item, active: ActiveRun) -> Iterator[None]:
         """A context for a run that leaves no trace in reports, in the cluster check or in later runs."""
         usual_hooks = item.session.gethookproxy
 
         def hooks_for(path: Path) -> _Unreported:
-            return _Unreported(usual_hooks(path), attempt, hides_reports=self.hides_reports)
+            return _Unreported(usual_hooks(path), active, hides_reports=self.hides_reports)
 
         with pytest.MonkeyPatch.context() as patches, without_checks():
             # The traceback is not shown, and in other styles it takes longer than the run.
@@ -93,18 +93,18 @@ class Attempts(ChildProcessHooks):
             patches.setattr(item, "user_properties", list(item.user_properties))
             patches.setitem(vars(item.session), "gethookproxy", hooks_for)
             yield
-            if attempt.error is not None:
-                with self.limiting_fixtures(item, attempt):
-                    repair_fixtures(item, attempt.fixtures)
+            if active.error is not None:
+                with self.limiting_fixtures(item, active):
+                    repair_fixtures(item, active.fixtures)
 
     def limiting_fixtures(
-        self, item: pytest.Item, attempt: Attempt | None
+        self, item: pytest.Item, active: ActiveRun | None
     ) -> contextlib.AbstractContextManager[None]:
         """A context with the time limit for a setup or a teardown. Raises FixtureTookTooLongError."""
-        if attempt is None or attempt.limit_s is None:
+        if active is None or active.limit_s is None:
             return contextlib.nullcontext()
         least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
-        limit_s = attempt.choice.timeout_s or max(attempt.limit_s, least_s)
+        limit_s = active.choice.timeout_s or max(active.limit_s, least_s)
         return ended_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -122,19 +122,19 @@ class Attempts(ChildProcessHooks):
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Count the requests of the test itself, and inject the fault. Those of fixtures are left alone."""
-        attempt = self.current
-        if attempt is None:
+        active = self.current
+        if active is None:
             yield
             return
-        with injector_in_place(attempt.point, attempt.choice, **attempt.options) as injector:
-            attempt.injector = injector
-            with injector.noting_own_errors(), attempt.watch(injector, lambda: attempt.error):
-                with ended_in_time(injector, attempt.limit_s):
+        with injector_in_place(active.point, active.choice, **active.options) as injector:
+            active.injector = injector
+            with injector.noting_own_errors(), active.watch(injector, lambda: active.error):
+                with ended_in_time(injector, active.limit_s):
                     outcome = yield
-                attempt.error = outcome.excinfo[1] if outcome.excinfo else _kept_error(item) or attempt.error
-                self.exit_if_forked(attempt.error)
-        if attempt.limit_s is not None and not isinstance(
-            attempt.error, KeyboardInterrupt | pytest.exit.Exception
+                active.error = outcome.excinfo[1] if outcome.excinfo else _kept_error(item) or active.error
+                self.exit_if_forked(active.error)
+        if active.limit_s is not None and not isinstance(
+            active.error, KeyboardInterrupt | pytest.exit.Exception
         ):
             # Plugins must not repeat this run, or describe its failure.
             outcome.force_result(None)
@@ -156,21 +156,21 @@ class Attempts(ChildProcessHooks):
 class _Unreported:
     """The hooks of a test, without those by which its subtests report themselves or start the debugger."""
 
-    def __init__(self, hooks: Any, attempt: Attempt, *, hides_reports: bool) -> None:
+    def __init__(self, hooks: Any, active: ActiveRun, *, hides_reports: bool) -> None:
         self._hooks = hooks
-        self._attempt = attempt
+        self._active = active
         self._hides_reports = hides_reports
 
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
         if call.when == "call" and call.excinfo is not None:
-            self._attempt.error = self._attempt.error or call.excinfo.value
+            self._active.error = self._active.error or call.excinfo.value
             return pytest.TestReport.from_item_and_call(item, call)
         if self._hides_reports:
             return _report_hook_without_observers(item.config)(item=item, call=call)
         return self._hooks.pytest_runtest_makereport(item=item, call=call)
 
     def pytest_fixture_setup(self, fixturedef: Any, request: Any) -> Any:
-        self._attempt.fixtures.append(fixturedef)
+        self._active.fixtures.append(fixturedef)
         return self._hooks.pytest_fixture_setup(fixturedef=fixturedef, request=request)
 
     def __getattr__(self, name: str) -> Any:
