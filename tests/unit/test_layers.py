@@ -158,6 +158,7 @@ FINDER_ROOMS = (
     ("frameworks",),
     ("points", "values"),
     ("faults",),
+    ("command_sets",),
     ("callers",),
     ("senders",),
     ("project",),

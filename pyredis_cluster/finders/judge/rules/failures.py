@@ -38,6 +38,7 @@ def hang(evidence: Evidence) -> Match | bool:
     "the command fails",
     "Check whether the test has only met the injected error.",
     is_general=True,
+    is_routine=True,
 )
 def command_failed(evidence: Evidence) -> Match | bool:
     """Only under `run`: the exit code is not 0. There is one warning for each kind of fault."""

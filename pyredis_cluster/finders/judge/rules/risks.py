@@ -20,6 +20,7 @@ _is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
     "the client does not notice a silent connection",
     "Set timeouts for reading and connecting.",
     is_general=True,
+    is_routine=True,
 )
 def no_timeout(evidence: Evidence) -> Match | bool:
     """The network drops all packets of a connection, and the client keeps waiting on it."""
@@ -40,6 +41,7 @@ def no_timeout(evidence: Evidence) -> Match | bool:
     "a restart interrupts the reload of a script",
     "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT.",
     is_general=True,
+    is_routine=True,
 )
 def script_reload(evidence: Evidence) -> bool:
     """The client loads a missing script, and the server loses it again before the script is called."""
@@ -66,6 +68,7 @@ def script_reload(evidence: Evidence) -> bool:
     "Where that matters, make the write idempotent, or turn off the client's retries for it.",
     formerly=("stuck_lock",),
     is_general=True,
+    is_routine=True,
 )
 def client_retry(evidence: Evidence) -> Match | bool:
     """A reply is lost, and the client library sends a write again that has already run."""
@@ -102,6 +105,7 @@ def scan_duplicate(evidence: Evidence) -> bool:
     "a test relies on an order that Redis does not promise",
     "Sort the result: in the application if its callers need an order, or else in the test.",
     is_general=True,
+    is_routine=True,
 )
 def reply_order(evidence: Evidence) -> bool:
     """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
@@ -120,6 +124,7 @@ def reply_order(evidence: Evidence) -> bool:
     "a connection error ends the command",
     "If the command should survive this fault, catch the error and retry.",
     is_general=True,
+    is_routine=True,
 )
 def uncaught_disconnect(evidence: Evidence) -> bool:
     """Only under `run`: the output ends with an error about the connection that the fault has broken."""

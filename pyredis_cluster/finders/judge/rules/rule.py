@@ -62,6 +62,8 @@ class Rule:
     """Whether the failure of the test is the bug, so that a replay needs no search."""
     is_general: bool = False
     """Whether it concerns no particular line, so that its matches are listed together."""
+    is_routine: bool = False
+    """Whether most projects get this warning, and it is rarely a bug. The report gives it one line."""
     formerly: tuple[str, ...] = ()
     """The rules under which the baselines of earlier versions may list its findings."""
 

@@ -1,0 +1,30 @@
+"""Sets of commands that the command table has no flag for. The names are those of `Sent.command`."""
+
+from typing import Final
+
+LIST_POPS: Final = frozenset({"lpop", "rpop", "blpop", "brpop"})
+POPS: Final = LIST_POPS | {
+    "lmpop", "blmpop", "spop", "zpopmin", "zpopmax", "bzpopmin", "bzpopmax", "zmpop", "bzmpop", "json.arrpop",
+}  # fmt: skip
+"""These remove the element that they return."""
+MOVES: Final = frozenset({"lmove", "blmove", "lmovem", "blmovem", "rpoplpush", "brpoplpush"})
+CONSUMING: Final = POPS | MOVES | {"xreadgroup"}
+"""A worker takes a job with one of these."""
+PUSHES: Final = frozenset({"lpush", "rpush"})
+PRODUCING: Final = PUSHES | MOVES | {"xadd"}
+"""These add a job to a queue."""
+WAITING: Final = frozenset({
+    "blpop", "brpop", "blmpop", "blmove", "blmovem", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop",
+    "xread", "xreadgroup",
+})  # fmt: skip
+"""These can wait until another client adds an element."""
+
+PUBLISHES: Final = frozenset({"publish", "spublish"})
+SUBSCRIBES: Final = frozenset({"subscribe", "psubscribe", "ssubscribe"})
+SCANS: Final = frozenset({"scan", "hscan", "sscan", "zscan"})
+FLUSHES: Final = frozenset({"flushall", "flushdb"})
+DELETES: Final = frozenset({"del", "unlink"})
+EXPIRES: Final = frozenset({"expire", "pexpire", "expireat", "pexpireat"})
+
+EVALSHAS: Final = frozenset({"evalsha", "evalsha_ro"})
+SCRIPT_CALLS: Final = EVALSHAS | {"eval", "eval_ro", "fcall", "fcall_ro"}
