@@ -11,7 +11,7 @@ MOVES: Final = frozenset({"lmove", "blmove", "lmovem", "blmovem", "rpoplpush", "
 CONSUMING: Final = POPS | MOVES | {"xreadgroup"}
 """A worker takes a job with one of these."""
 PUSHES: Final = frozenset({"lpush", "rpush"})
-PRODUCING: Final = PUSHES | MOVES | {"xadd"}
+PRODUCING: Final = PUSHES | {"xadd"}
 """These add a job to a queue."""
 WAITING: Final = frozenset({
     "blpop", "brpop", "blmpop", "blmove", "blmovem", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop",
@@ -28,3 +28,5 @@ EXPIRES: Final = frozenset({"expire", "pexpire", "expireat", "pexpireat"})
 
 EVALSHAS: Final = frozenset({"evalsha", "evalsha_ro"})
 SCRIPT_CALLS: Final = EVALSHAS | {"eval", "eval_ro", "fcall", "fcall_ro"}
+SCRIPT_LOADING: Final = frozenset({"script-load", "script-exists"})
+"""A client makes sure with these that the server has a script."""

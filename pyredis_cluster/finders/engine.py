@@ -24,8 +24,7 @@ _BEYOND_BUDGET: Final = Obstacle("beyond the budget", "Set a higher fault budget
 class RunSpec(NamedTuple):
     """A run to be made: with the fault at `point`, or as a control without one, for at most `limit_s`.
 
-    A run that `is_follow_up` rules out a harmless cause of a failure. With a fault, scans repeat no element
-    and listeners get time to reconnect. Without one, the test is called twice with the same fixtures.
+    `FollowUp` says how a run that `is_follow_up` differs.
     """
 
     test: Test
@@ -41,18 +40,21 @@ class RunSpec(NamedTuple):
 Execute = Callable[[RunSpec], Awaitable[Run]]
 
 
-_S = TypeVar("_S", bound=ReportedRun)
+_Reported = TypeVar("_Reported", bound=ReportedRun)
 
 
-class Engine(ABC, Generic[_S]):
+class Engine(ABC, Generic[_Reported]):
     """Tries at most `budget` steps of `plan`, and confirms failures. A subclass is the policy."""
 
     def __init__(self, plan: list[Step], budget: int, tally: Tally) -> None:
-        self.plan, self.tally = plan, tally
-        self.reported_runs: list[_S] = []
+        self.plan = plan
+        self.tally = tally
+        self.reported_runs: list[_Reported] = []
         self.unrepeatable: dict[Test, Failure] = {}
         """The tests whose control run has failed."""
-        self._waiting, self._budget = iter(plan), budget
+        self._waiting = iter(plan)
+        """Shared by all calls of `work`. Change `plan` only in place."""
+        self._budget = budget
         self._confirmed: set[object] = set()
         self._hangs: Counter[object] = Counter()
 
@@ -62,22 +64,22 @@ class Engine(ABC, Generic[_S]):
 
     @abstractmethod
     def hang_of(self, step: Step) -> object:
-        """A value that the steps share which would hang alike."""
+        """A key for counting hangs. Steps with equal keys would hang for the same reason."""
 
     @abstractmethod
     async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
         """Why a step is left out, after so many `hangs` like its own; None if it is to be tried."""
 
     @abstractmethod
-    async def judge(self, step: Step, run: Run, execute: Execute) -> _S | None:
-        """Count the first run of a step. Returns what is to be reported of it."""
+    async def judge(self, step: Step, run: Run, execute: Execute) -> _Reported | None:
+        """Count the first run of a step. Returns None unless it is to be reported."""
 
     @abstractmethod
-    async def shows_again(self, reported: _S, step: Step, run: Run, execute: Execute) -> bool:
+    async def shows_again(self, reported: _Reported, step: Step, run: Run, execute: Execute) -> bool:
         """Whether the second run of a step confirms the first."""
 
-    def claim_of(self, reported: _S) -> object:
-        """A value that the suspects share which need only one confirmation."""
+    def claim_of(self, reported: _Reported) -> object:
+        """A key for confirmations. Of the runs with equal keys, only one is confirmed."""
         return reported.group
 
     def within_share(self, step: Step, execute: Execute) -> Execute:
@@ -90,7 +92,8 @@ class Engine(ABC, Generic[_S]):
             if obstacle := await self._obstacle_for(step, execute):
                 self.leave_out(step, obstacle)
             else:
-                self._budget -= step.needs_run
+                if step.needs_run:
+                    self._budget -= 1
                 await self._try(step, execute)
             advance()
 
@@ -103,9 +106,12 @@ class Engine(ABC, Generic[_S]):
         obstacle = None
         if self._budget > 0 and step.test not in self.unrepeatable:
             obstacle = await self.obstacle_for(step, self._hangs[self.hang_of(step)], execute)
+        # Meanwhile, a control run may have failed, or another worker may have used up the budget.
         if step.test in self.unrepeatable:
             return UNREPEATABLE
-        return obstacle or (_BEYOND_BUDGET if self._budget <= 0 else None)
+        if obstacle is None and self._budget <= 0:
+            return _BEYOND_BUDGET
+        return obstacle
 
     async def _try(self, step: Step, execute: Execute) -> None:
         limited = self.within_share(step, execute)
@@ -124,6 +130,7 @@ class Engine(ABC, Generic[_S]):
             await self._confirm(reported, step, execute)
 
     async def _first_run(self, step: Step, execute: Execute) -> tuple[Step, Run]:
+        """Run a step. If its exact request never comes, run it again at the plain count of its command."""
         run = await self.run(step, execute)
         if run.hit is None and step.point.exact and not (run.injection.obstacle or run.failure):
             step = step._replace(point=step.point._replace(exact=None))  # Its keys may be random.
@@ -146,10 +153,14 @@ class Engine(ABC, Generic[_S]):
         self.tally.not_reached[obstacle.reason] += 1
         self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
 
-    async def _confirm(self, reported: _S, step: Step, execute: Execute) -> None:
-        if (await self.control(step.test, execute)).failure is not None:
+    async def _confirm(self, reported: _Reported, step: Step, execute: Execute) -> None:
+        """Repeat a test without its fault and with it, and mark the run as void, confirmed or flaky."""
+        control = await self.control(step.test, execute)
+        if control.failure is not None:
             reported.is_void = True
-        elif await self.shows_again(reported, step, await self.run(step, execute), execute):
+            return
+        second_run = await self.run(step, execute)
+        if await self.shows_again(reported, step, second_run, execute):
             reported.is_confirmed = True
             self._confirmed.add(self.claim_of(reported))
         else:

@@ -42,57 +42,93 @@ async def find_races(
     `usual` has the records of those calls that the test has made on the stage's data. New races are added to
     `found`, by their identity. All are needed, because the user may have accepted the first.
     """
-    serial: list[list[Run]] = [[], []]
-    has_hung = False
+    await _RaceSearch(stage, usual, caches, found).try_pauses(pausable)
 
-    async def run_serially() -> None:
+
+class _RaceSearch:
+    """The runs of one pair. Its calls have the numbers 0 and 1."""
+
+    def __init__(
+        self, stage: Stage, usual: Mapping[int, Call], caches: Caches, found: dict[object, Race]
+    ) -> None:
+        self._stage = stage
+        self._usual = usual
+        self._caches = caches
+        self._found = found
+        self._serial: list[list[Run]] = [[], []]
+        """For each call, the serial runs in which it came first."""
+        self._has_hung = False
+
+    async def try_pauses(self, pausable: Sequence[int]) -> None:
+        """Try each pause of these calls, and collect the races. Raises NotReachedError."""
+        await self._run_serial_orders()
+        for paused in pausable:
+            as_first = self._serial[paused][0]
+            as_second = self._serial[1 - paused][0]
+            for round_trips in pauses_of(paused, as_first, as_second):
+                if race := await self._confirmed_race(paused, round_trips):
+                    self._found[race.identity] = race
+        if self._has_hung:
+            raise NotReachedError(_STUCK)
+
+    async def _run_serial_orders(self) -> None:
         for first in (0, 1):
-            async with stage.played([first], is_serial=True) as play:
-                _check_serial(play, first, usual.get(first))
-                serial[first].append(play.run)
+            async with self._stage.played([first], is_serial=True) as play:
+                _check_serial(play, first, self._usual.get(first))
+                self._serial[first].append(play.run)
 
-    def new_race(paused: int, runs: list[Run]) -> Race | None:
-        race = race_in(Overlap(paused, tuple(runs), tuple(map(tuple, serial))), caches)
-        return race if race and race.identity not in found else None
-
-    async def confirmed(paused: int, pause: int) -> Race | None:
-        nonlocal has_hung
-        # Serial runs before and after each overlapping one show what is random, or depends on the time.
+    async def _confirmed_race(self, paused: int, round_trips: int) -> Race | None:
+        """The new race that shows in every round, when one call is paused after this many round trips."""
+        turns = [paused] * round_trips + [1 - paused]
         runs: list[Run] = []
         for _ in range(_ROUNDS):
-            async with stage.played([paused] * pause + [1 - paused]) as play:
+            async with self._stage.played(turns) as play:
                 runs.append(play.run)
-            has_hung |= play.is_stuck
-            if play.is_stuck or (len(serial[0]) > 1 and not new_race(paused, runs)):
+            if play.is_stuck:
+                self._has_hung = True
                 return None
-            await run_serially()
-            if not (race := new_race(paused, runs)):
-                break
+            knows_random_parts = len(self._serial[0]) > 1
+            if knows_random_parts and self._new_race(paused, runs) is None:
+                return None
+            # Serial runs before and after each overlapping one show what is random, or depends on the time.
+            await self._run_serial_orders()
+            race = self._new_race(paused, runs)
+            if race is None:
+                return None
         return race
 
-    await run_serially()
-    for paused in pausable:
-        for pause in pauses_of(paused, serial[paused][0], serial[1 - paused][0]):
-            if race := await confirmed(paused, pause):
-                found[race.identity] = race
-    if has_hung:
-        raise NotReachedError(_STUCK)
+    def _new_race(self, paused: int, runs: list[Run]) -> Race | None:
+        """The race in these overlapping runs, unless it has been found before."""
+        serial = tuple(tuple(order) for order in self._serial)
+        race = race_in(Overlap(paused, tuple(runs), serial), self._caches)
+        if race is None or race.identity in self._found:
+            return None
+        return race
 
 
 def _check_serial(play: Play, first: int, usual: Call | None) -> None:
     """Raise NotReachedError if running the calls apart from their test has changed how they behave."""
-    call, errors = play.run.calls[first], [each.error for each in play.run.calls if each.error]
-    has_failed = usual is not None and (
-        not call.requests
-        or (call.error and not usual.error)
-        or (call.returns_error and not usual.returns_error)
-    )
-    if play.is_stuck or has_failed or not all(each.is_deliberate or each.slip for each in errors):
+    call = play.run.calls[first]
+    errors = [each.error for each in play.run.calls if each.error]
+    # Any other error comes from compiled code, such as that of a SQLite connection in the wrong thread.
+    are_own_errors = all(error.is_deliberate or error.slip for error in errors)
+    if play.is_stuck or not are_own_errors:
+        raise NotReachedError(NOT_SERIAL)
+    if usual is not None and _fails_only_now(call, usual):
         raise NotReachedError(NOT_SERIAL)
     if play.schedule.has_stragglers:
         raise NotReachedError(_STRAGGLERS)
-    if usual is not None and not _commands_of(usual) <= _commands_of(call):
+    if usual is not None and not _commands_of(call).issuperset(_commands_of(usual)):
         raise NotReachedError(_DIVERGED)
+
+
+def _fails_only_now(call: Call, usual: Call) -> bool:
+    """Whether the repetition of a call sends nothing, or fails although the test's own call did not."""
+    if not call.requests:
+        return True
+    if call.error and not usual.error:
+        return True
+    return call.returns_error and not usual.returns_error
 
 
 def _commands_of(call: Call) -> set[str]:

@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
+from pyredis_cluster.finders.command_sets import EVALSHAS
 from pyredis_cluster.finders.engine import UNREPEATABLE, Engine, Execute, RunSpec
 from pyredis_cluster.finders.faults import Fault, Trait, kinds_with
 from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.judge.connection_errors import is_test_told
+from pyredis_cluster.finders.judge.derived import derived_at
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.lost_data import derived_at
-from pyredis_cluster.finders.judge.rules import judge, recovery
-from pyredis_cluster.finders.judge.rules.rule import Level
-from pyredis_cluster.finders.plan.calls import (
-    crash_steps,
-    overwrite_steps,
-    pair_step,
-    race_steps,
-    unpairable,
-    worth_tracing,
-)
+from pyredis_cluster.finders.judge.rules import follow_up_for, judge
+from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level
+from pyredis_cluster.finders.plan.calls import crash_steps, overwrite_steps, worth_tracing
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.plan.order import (
     application_requests,
@@ -31,11 +26,12 @@ from pyredis_cluster.finders.plan.order import (
     steps_of,
     variant_of,
 )
+from pyredis_cluster.finders.plan.pairs import pair_step, race_steps, unpairable
 from pyredis_cluster.finders.plan.steps import Step, Test, function_of
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME, TimeBudget, wait_of
 from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
-from pyredis_cluster.finders.report.matched_runs import matched_run_of
+from pyredis_cluster.finders.report.matched_runs import Describer
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.survey import survey
 from pyredis_cluster.finders.report.texts import quoted
@@ -52,9 +48,15 @@ _SPOILED: Final = "Most tests fail when they are repeated. Does one of them leav
 
 def strict_option(prefix: str, fail_on: str | None, kinds: Sequence[str], replayed: Point | None) -> str:
     """The option that makes warnings fail the run; empty if none does."""
+    if fail_on == "warning":
+        return f"{prefix}fail-on=warning"
     if fail_on is not None:
-        return f"{prefix}fail-on=warning" * (fail_on == "warning")
-    return f"{prefix}fault-at" if replayed else f"{prefix}fault-kinds" * bool(kinds)
+        return ""
+    if replayed is not None:
+        return f"{prefix}fault-at"
+    if kinds:
+        return f"{prefix}fault-kinds"
+    return ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,75 +83,102 @@ class Search(Engine[MatchedRun]):
     def __init__(
         self, tests: Sequence[Test], request: Request, time: TimeBudget, *, traces: bool = True
     ) -> None:
-        self._request, self._time = request, time
-        self._tests, self._traces = tests, traces
-        choice, only = request.choice, request.only
-        steps = [step for test in tests for step in steps_of(test, choice.kinds if only is None else ())]
-        plan = plan_of(steps, choice.seed)
+        self._tests = tests
+        self._request = request
+        self._time = time
+        self._traces = traces
+        kinds = request.choice.kinds if request.only is None else ()
+        steps = [step for test in tests for step in steps_of(test, kinds)]
         self.results = Results(
             tests=len(tests),
             requests=sum(len(test.run.requests) for test in tests),
-            chosen=[] if only else list(choice.kinds),
+            chosen=list(kinds),
             possible=sorted({step.point.fault.kind for step in steps}),
         )
-        super().__init__(plan, choice.budget, self.results)
+        super().__init__(plan_of(steps, request.choice.seed), request.choice.budget, self.results)
         self.results.matched_runs = self.reported_runs
         self._normal = {} if traces else {test: test.run for test in tests}
+        """The normal run of each test, once it has been made."""
         self._settled: set[object] = set()
         """The variants whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
-        self._comments = survey(tests, request.caches, self.results)
+        comments = survey(tests, request.caches, self.results)
+        self._describer = Describer(request.baseline, comments, fails_on_warnings=bool(request.strict_option))
 
     async def complete_plan(self, execute: Execute) -> None:
         """Add the steps that concern calls, which need the normal runs. Await this before `work`."""
-        only, results = self._request.only, self.results
-        kinds = set(kinds_with(Trait.OF_CALL)).intersection(
-            [only.fault.kind] if only else self._request.choice.kinds
-        )
-        for test in (self._tests if only else worth_tracing(self._tests)) if kinds else ():
-            if test not in self._normal and self._time.has_half_left:
-                self._normal[test] = await self.control(test, execute)
-            for kind in kinds if test in self.unrepeatable or test not in self._normal else ():
-                functions = map(function_of, application_requests(test.run))
-                results.skip(functions, kind, UNREPEATABLE if test in self._normal else OUT_OF_TIME)
-        runs = [(test, run) for test, run in self._normal.items() if test not in self.unrepeatable]
-        if only is not None:
-            steps = list(_steps_at(only, runs if kinds else [(test, test.run) for test in self._tests]))
+        if self._request.only is None:
+            steps = await self._steps_for_calls(execute)
         else:
-            steps = [
-                step
-                for step in (*overwrite_steps(runs), *crash_steps(runs), *race_steps(runs))
-                if step.point.fault.kind in kinds
-            ]
-            for step, obstacle in (each for test, run in runs for each in unpairable(test, run)):
-                if step.point.fault.kind in kinds and self._traces:
-                    results.skip(step.functions, step.point.fault.kind, obstacle)
+            steps = await self._steps_for_replay(self._request.only, execute)
         self.plan[:] = in_shares(self.plan + steps)
-        results.points = len(self.plan)
+        self.results.points = len(self.plan)
+        self.results.possible += sorted({step.point.fault.kind for step in steps})
         self._time.point_count = sum(step.needs_run for step in self.plan)
-        results.possible += sorted({step.point.fault.kind for step in steps})
-        if not self._traces and any(step.needs_run for step in self.plan):
+        if not self._traces and self._time.point_count:
             await self._plan_for_command(execute)
 
-    async def _plan_for_command(self, execute: Execute) -> None:
-        """Warnings are not confirmed, so one control run must show that the command can be repeated."""
-        await self.control(self._tests[0], execute)
-        self.plan[:], rest = for_command(self.plan)
-        if self._request.strict_option or self._request.has_budget:
-            self.plan += rest
+    async def _steps_for_calls(self, execute: Execute) -> list[Step]:
+        """The steps of the chosen kinds that concern calls. Unpairable calls count as not checked."""
+        kinds = set(kinds_with(Trait.OF_CALL)).intersection(self._request.choice.kinds)
+        if not kinds:
+            return []
+        for test in worth_tracing(self._tests):
+            await self._trace(test, kinds, execute)
+        runs = self._normal_runs()
+        if self._traces and Fault.CONCURRENT_CALL.kind in kinds:
+            for test, run in runs:
+                for step, obstacle in unpairable(test, run):
+                    self.results.skip(step.functions, Fault.CONCURRENT_CALL.kind, obstacle)
+        steps = [*overwrite_steps(runs), *crash_steps(runs), *race_steps(runs)]
+        return [step for step in steps if step.point.fault.kind in kinds]
+
+    async def _steps_for_replay(self, point: Point, execute: Execute) -> list[Step]:
+        """A step for each test that has this point."""
+        if point.fault.has(Trait.OF_CALL):
+            for test in self._tests:
+                await self._trace(test, [point.fault.kind], execute)
+            runs = self._normal_runs()
         else:
-            for step in rest:
-                self.leave_out(step, _ONLY_WARNINGS)
+            runs = [(test, test.run) for test in self._tests]
+        steps = [_step_at(point, test, run) for test, run in runs]
+        return [step for step in steps if step is not None]
+
+    async def _trace(self, test: Test, kinds: Collection[str], execute: Execute) -> None:
+        """Make the normal run of a test. Without one, its functions count as not checked with these kinds."""
+        if test not in self._normal and self._time.has_half_left:
+            self._normal[test] = await self.control(test, execute)
+        if test not in self._normal:
+            obstacle = OUT_OF_TIME
+        elif test in self.unrepeatable:
+            obstacle = UNREPEATABLE
+        else:
+            return
+        functions = {function_of(sent) for sent in application_requests(test.run)}
+        for kind in kinds:
+            self.results.skip(functions, kind, obstacle)
+
+    def _normal_runs(self) -> list[tuple[Test, Run]]:
+        return [(test, run) for test, run in self._normal.items() if test not in self.unrepeatable]
+
+    async def _plan_for_command(self, execute: Execute) -> None:
+        """Put the steps first that can prove a bug in a command. Most others are tried only on request."""
+        # Warnings are not confirmed, so one control run must show that the command can be repeated.
+        await self.control(self._tests[0], execute)
+        chosen, rest = for_command(self.plan)
+        if self._request.strict_option or self._request.has_budget:
+            self.plan[:] = chosen + rest
+            return
+        self.plan[:] = chosen
+        for step in rest:
+            self.leave_out(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
         if not step.needs_run:
             return derived_at(step.point, self._normal[step.test]).run
         run = await super().run(step, execute)
-        if (
-            run.failure
-            and run.failure.module == node_errors.__name__
-            and step.point.fault.has(Trait.OF_NODES)
-        ):
+        has_used_dead_node = run.failure is not None and run.failure.module == node_errors.__name__
+        if has_used_dead_node and step.point.fault.has(Trait.OF_NODES):
             return Run(injection=Injection(step.point, obstacle=_NODE_IS_DOWN))
         return run
 
@@ -160,121 +189,148 @@ class Search(Engine[MatchedRun]):
         return TimeShare(step, self._time, execute).execute
 
     def hang_of(self, step: Step) -> object:
-        is_of_site = not step.point.fault.has(Trait.SILENT) and step.subject.caller.source
-        return (step.site, step.point.fault) if is_of_site else wait_of(step)
+        """Group hangs by call site, unless that is unknown or only the client's timeouts matter."""
+        if step.point.fault.has(Trait.SILENT) or not step.subject.caller.source:
+            return wait_of(step)
+        return step.site, step.point.fault
 
     def claim_of(self, reported: MatchedRun) -> object:
-        # With a baseline, any new entry fails the run, and so must be certain.
-        return reported.group, reported.level, bool(self._request.baseline.path) and reported.entries[0]
+        """Confirm each finding once for each level. With a baseline, any new entry must be confirmed, too."""
+        if self._request.baseline.path:
+            return reported.group, reported.level, reported.entries[0]
+        return reported.group, reported.level
 
     async def obstacle_for(self, step: Step, hangs: int, execute: Execute) -> Obstacle | None:
-        if variant_of(step) in self._settled and self._request.only is None:
-            return _SETTLED
-        if step.test.run.has_own_faults and step.point.fault.has(Trait.OF_NODES) and not self._request.only:
-            return _OWN_FAULTS
-        obstacle = self._time.obstacle_for(step, hangs) if step.needs_run else None
-        if obstacle is None and step.test not in self._normal:
+        """Why a step is left out. If it is not, make the normal run of its test, unless that exists."""
+        if self._request.only is None:
+            if variant_of(step) in self._settled:
+                return _SETTLED
+            if step.test.run.has_own_faults and step.point.fault.has(Trait.OF_NODES):
+                return _OWN_FAULTS
+        if step.needs_run and (obstacle := self._time.obstacle_for(step, hangs)):
+            return obstacle
+        if step.test not in self._normal:
             self._normal[step.test] = await self.control(step.test, execute)
-        return obstacle
+        return None
 
     async def control(self, test: Test, execute: Execute) -> Run:
         run = await super().control(test, execute)
         if run.failure is None:
             self._time.note_normal(test, run.duration_s)
-        else:
-            self.results.unrepeatable.append(
-                f"{test.name or 'the command'}: {quoted(run, run.failure.headline)}"
-            )
-            is_most = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
-            if is_most and _SPOILED not in self.results.errors:
-                self.results.errors.append(_SPOILED)
+            return run
+        name = test.name or "the command"
+        self.results.unrepeatable.append(f"{name}: {quoted(run, run.failure.headline)}")
+        are_most_unrepeatable = len(self.unrepeatable) > max(len(self._normal) / 2, 2)
+        if are_most_unrepeatable and _SPOILED not in self.results.errors:
+            self.results.errors.append(_SPOILED)
         return run
 
     async def judge(self, step: Step, run: Run, execute: Execute) -> MatchedRun | None:
         self._time.note(step, run)
         if run.hit is None:
-            if (obstacle := run.injection.obstacle) and obstacle.is_our_failure:
+            obstacle = run.injection.obstacle
+            if obstacle is not None and obstacle.is_our_failure:
                 self.results.errors.append(f"{obstacle.reason} at {step.point} {step.test.name}".rstrip())
             return None
-        evidence, request = await self._evidence(step, run, execute), self._request
-        if step.point.fault is Fault.LOST_REQUEST:
-            self.results.breaks += 1
-            self.results.retries += bool(evidence.client_repeats)
-        if _is_conclusive(evidence):
-            for fault in _equivalent_faults(evidence):
-                self._settled.add(variant_of(step._replace(point=step.point._replace(fault=fault))))
+        evidence = await self._evidence(step, run, execute)
+        self._count_retry(evidence)
+        self._settle(step, evidence)
         if matches := judge(evidence):
-            return matched_run_of(
-                step,
-                evidence,
-                matches,
-                request.baseline,
-                self._comments,
-                is_strict=bool(request.strict_option),
-            )
+            return self._describer.describe(step, evidence, matches)
         return None
 
+    def _count_retry(self, evidence: Evidence) -> None:
+        """Count how often the client repeats a lost request, for the report's note on its settings."""
+        if evidence.fault is Fault.LOST_REQUEST:
+            self.results.breaks += 1
+            if evidence.client_repeats:
+                self.results.retries += 1
+
+    def _settle(self, step: Step, evidence: Evidence) -> None:
+        """Note the variants of a step that need not be tried in other tests."""
+        if not _is_conclusive(evidence):
+            return
+        for fault in _equivalent_faults(evidence):
+            point = step.point._replace(fault=fault)
+            self._settled.add(variant_of(step._replace(point=point)))
+
     async def shows_again(self, reported: MatchedRun, step: Step, run: Run, execute: Execute) -> bool:
-        return bool(run.hit) and any(
-            rule.name == reported.rule and (match.is_proven or reported.level != Level.ERROR.value)
-            for rule, match in judge(await self._evidence(step, run, execute))
-        )
+        if run.hit is None:
+            return False
+        evidence = await self._evidence(step, run, execute)
+        matches = [match for rule, match in judge(evidence) if rule.name == reported.rule]
+        if reported.level == Level.ERROR.value:
+            return any(match.is_proven for match in matches)
+        return bool(matches)
 
     async def _evidence(self, step: Step, run: Run, execute: Execute) -> Evidence:
         """The evidence of a run, with any further runs that its verdict needs."""
-        if not step.needs_run:
-            return replace(derived_at(step.point, self._normal[step.test]), caches=self._request.caches)
-        evidence = Evidence(self._normal[step.test], run, caches=self._request.caches)
-        returned = [each.call for each in run.breaks if not (each.call.error or each.call.returns_error)]
-        if run.failure is not None and any(map(evidence.has_other_result, returned)):
-            evidence = replace(
-                evidence, repetition=await execute(RunSpec(step.test, None, self.limit_s(step.test, None)))
-            )
-        if doubt := self._doubt(step, evidence):
-            question, spec = doubt
-            if question not in self._follow_ups:
-                self._follow_ups[question] = await execute(spec)
-            evidence = replace(evidence, follow_up=self._follow_ups[question])
+        normal = self._normal[step.test]
+        evidence = Evidence(normal, run) if step.needs_run else derived_at(step.point, normal)
+        evidence = replace(evidence, caches=self._request.caches, is_of_command=not self._traces)
+        if _may_have_random_result(evidence):
+            repetition = await execute(RunSpec(step.test, None, self.limit_s(step.test, None)))
+            evidence = replace(evidence, repetition=repetition)
+        if follow_up := follow_up_for(evidence):
+            evidence = replace(evidence, follow_up=await self._run_follow_up(step, follow_up, execute))
         return evidence
 
-    def _doubt(self, step: Step, evidence: Evidence) -> tuple[object, RunSpec] | None:
-        """The follow-up run that a verdict needs, after a value that identifies its question."""
-        test, point = step.test, step.point
-        spec = RunSpec(test, point, self.limit_s(test, step), is_follow_up=True)
-        if recovery.no_recovery.matches(evidence):
-            return test, spec._replace(point=None)
-        for match in recovery.dead_listener.matches(evidence):
-            return (test, point.fault, match.place), spec
-        if point.fault is Fault.REORDERED and evidence.failure and evidence.hit.command.endswith("scan"):
-            return (test, point), spec
+    async def _run_follow_up(self, step: Step, follow_up: FollowUp, execute: Execute) -> Run:
+        """Make the run that a rule has asked for, or reuse one with the same test and question."""
+        key = step.test, follow_up.question
+        if key not in self._follow_ups:
+            point = step.point if follow_up.has_fault else None
+            spec = RunSpec(step.test, point, self.limit_s(step.test, step), is_follow_up=True)
+            self._follow_ups[key] = await execute(spec)
+        return self._follow_ups[key]
+
+
+def _step_at(point: Point, test: Test, run: Run) -> Step | None:
+    """The step for a point that the user has named; None if this run lacks its requests."""
+    if point.fault is not Fault.CONCURRENT_CALL:
+        sent = run.request_at(point)
+        return Step(test, point, sent) if sent else None
+    calls = {sent.moment: run.call_of(sent) for sent in run.requests}
+    call = calls.get(point.at)
+    earlier = calls.get(point.since or point.at)
+    if call is None or earlier is None:
         return None
+    return pair_step(test, call, earlier)
 
 
-def _steps_at(point: Point, runs: Sequence[tuple[Test, Run]]) -> Iterator[Step]:
-    for test, run in runs:
-        if point.fault is Fault.CONCURRENT_CALL:
-            calls = {sent.moment: run.call_of(sent) for sent in run.requests}
-            if (call := calls.get(point.at)) and (earlier := calls.get(point.since or point.at)):
-                yield pair_step(test, call, earlier)
-        elif sent := run.request_at(point):
-            yield Step(test, point, sent)
+def _may_have_random_result(evidence: Evidence) -> bool:
+    """Whether the test has failed, and a call has returned an unusual value after a connection error.
+
+    Only another normal run can tell whether that value signals the error, or is different each time.
+    """
+    if evidence.run.failure is None:
+        return False
+    calls = [broken.call for broken in evidence.run.breaks]
+    return any(evidence.has_other_result(call) for call in calls if not (call.error or call.returns_error))
 
 
 def _is_conclusive(evidence: Evidence) -> bool:
     """Whether the test's assertions have played no part: the error came through, or the client coped."""
-    run, hit = evidence.run, evidence.hit
+    run = evidence.run
     if not evidence.knows_calls or run.injection.listeners:
         return False
-    has_coped = (evidence.client_repeats and not hit.has_written) or evidence.has_restarted_unseen
-    return evidence.is_told if run.breaks else bool(has_coped) and run.failure is None
+    if run.breaks:
+        return is_test_told(evidence)
+    if run.failure is not None:
+        return False
+    has_retried_safely = bool(evidence.client_repeats) and not evidence.hit.has_written
+    return has_retried_safely or evidence.has_restarted_unseen
 
 
-def _equivalent_faults(evidence: Evidence) -> Iterator[Fault]:
-    """Yield the faults that end like this one. If a call gives up at once, the cause does not matter."""
-    yield evidence.fault
-    call, requests = evidence.call, evidence.normal.requests
-    if evidence.fault is Fault.LOST_REQUEST and call.error and call.requests[-1] is evidence.hit:
-        # Unlike a lost request, these faults also affect scripts and other connections.
-        is_alone = all(sent.connection == requests[0].connection for sent in requests)
-        if is_alone and not any(sent.command.startswith("evalsha") for sent in requests):
-            yield from (Fault.RESTART, Fault.OUTAGE)
+def _equivalent_faults(evidence: Evidence) -> list[Fault]:
+    """This fault, and others that would end the same way, because the call gives up at its first error."""
+    call = evidence.call
+    gives_up_at_once = call.error is not None and call.requests[-1] is evidence.hit
+    if evidence.fault is not Fault.LOST_REQUEST or not gives_up_at_once:
+        return [evidence.fault]
+    # Unlike a lost request, a restart or an outage also affects scripts and other connections.
+    requests = evidence.normal.requests
+    connections = {sent.connection for sent in requests}
+    if len(connections) > 1 or any(sent.command in EVALSHAS for sent in requests):
+        return [evidence.fault]
+    return [evidence.fault, Fault.RESTART, Fault.OUTAGE]

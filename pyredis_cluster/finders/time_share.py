@@ -47,6 +47,6 @@ def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:
         return run.hit is None
     if run.failure and run.failure.is_endless:
         return left_s < spec.limit_s
-    if run.second_call and run.second_call.failure:
+    if run.second_call.failure:
         return run.second_call.failure.is_endless
     return False

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 from itertools import islice
-from types import MemberDescriptorType
+from types import GetSetDescriptorType, MemberDescriptorType
 from typing import Any, Final, TypeAlias
 
 MOST_BYTES: Final = 100_000
@@ -73,31 +73,54 @@ def value_of(original: Any, depth: int = 4) -> Value:
         return text if len(text) <= MOST_BYTES else Digest(len(text), hash(text))
     if kind.__module__ in _WITH_SAFE_TEXT:
         return str(original)
-    base: Any = next((each for each in (dict, list, tuple, set, frozenset) if issubclass(kind, each)), None)
-    if depth <= 0 or (base is None and depth == 1):
+    return _copy_of_parts(original, depth)
+
+
+def _copy_of_parts(original: Any, depth: int) -> Value:
+    """Copy a container or an instance, down to `depth` levels."""
+    kind = type(original)
+    if depth <= 0:
         return Composite(kind.__name__)
-    if base is None:
-        return Composite(
-            kind.__name__, tuple((name, value_of(each, 1)) for name, each in _fields_of(original))
-        )
-    items = tuple(value_of(each, depth - 1) for each in list(islice(base.__iter__(original), _MOST_ITEMS)))
-    if base is dict:
-        values = (value_of(each, depth - 1) for each in list(islice(dict.values(original), _MOST_ITEMS)))
-        return Composite("dict", tuple(zip(items, values, strict=False)))
-    return items if base in (list, tuple) else Composite("set", tuple((each, None) for each in items))
+    # The methods of the built-in classes are used, because a subclass may override them.
+    if issubclass(kind, dict):
+        names = _copies_of(dict.keys(original), depth - 1)
+        values = _copies_of(dict.values(original), depth - 1)
+        return Composite("dict", tuple(zip(names, values, strict=False)))
+    for sequence_class in (list, tuple):
+        if issubclass(kind, sequence_class):
+            return _copies_of(sequence_class.__iter__(original), depth - 1)
+    for set_class in (set, frozenset):
+        if issubclass(kind, set_class):
+            members = _copies_of(set_class.__iter__(original), depth - 1)
+            return Composite("set", tuple((member, None) for member in members))
+    if depth == 1:
+        return Composite(kind.__name__)
+    fields = tuple((name, value_of(value, depth=1)) for name, value in _fields_of(original))
+    return Composite(kind.__name__, fields)
+
+
+def _copies_of(items: Iterable[object], depth: int) -> tuple[Value, ...]:
+    first_items = list(islice(items, _MOST_ITEMS))  # In one step, as another thread may change the container.
+    return tuple(value_of(item, depth) for item in first_items)
 
 
 def _fields_of(instance: object) -> Iterator[tuple[str, object]]:
+    """Yield the name and value of each attribute, from the `__dict__` and from slots."""
     yield from attributes_of(instance).copy().items()
     for kind in type(instance).__mro__:
-        for name, slot in vars(kind).items() if "__slots__" in vars(kind) else ():
+        if "__slots__" not in vars(kind):
+            continue
+        for name, slot in vars(kind).items():
             if type(slot) is MemberDescriptorType:
                 with contextlib.suppress(AttributeError):  # The slot is empty.
                     yield name, slot.__get__(instance)
 
 
 def attributes_of(value: object) -> dict[str, Any]:
-    """The `__dict__` of an instance, unless it is a lazy proxy that defines even that."""
-    slot = next((vars(kind)["__dict__"] for kind in type(value).__mro__ if "__dict__" in vars(kind)), None)
-    found = slot.__get__(value) if slot is not None and type(slot).__name__ == "getset_descriptor" else None
-    return found if type(found) is dict else {}
+    """The `__dict__` of an instance. It is empty for a lazy proxy, which overrides even that attribute."""
+    descriptors = (vars(kind)["__dict__"] for kind in type(value).__mro__ if "__dict__" in vars(kind))
+    descriptor = next(descriptors, None)
+    if type(descriptor) is not GetSetDescriptorType:
+        return {}
+    attributes = descriptor.__get__(value)
+    return attributes if type(attributes) is dict else {}

@@ -1,12 +1,12 @@
-"""The advice for races, and for failures whose cause no rule names."""
+"""The advice for failures whose cause no rule names."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.finders.faults import BROKEN, Fault, Trait
-from pyredis_cluster.finders.judge.evidence import POPS, Evidence
-from pyredis_cluster.finders.judge.races import Pattern, Race
+from pyredis_cluster.finders.command_sets import EVALSHAS, SUBSCRIBES
+from pyredis_cluster.finders.faults import BROKEN, Fault
+from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.record.last_error import reads_like_break
 
 _LEASE: Final = "Give the lock a lease that outlasts a failover, and expect to lose it all the same."
@@ -25,68 +25,47 @@ _BY_ERROR: Final = {
     "LockNotOwnedError": "A repeated release finds the lock gone, so catch this error there.",
     "ReadOnlyError": Fault.READONLY.advice,
 }
-_REMOVING: Final = ("del", "unlink", "hdel", "lrem", "ltrim", "lpop", "rpop", "srem", "zrem")
-_ATOMIC: Final = "WATCH the key before you read it and write with MULTI, or do both in a script."
-_AFTER_RESTART: Final = {"evalsha": "Load scripts again after NOSCRIPT.", "subscribe": "Subscribe again."}
-"""Further advice if the test uses a command with this in its name."""
-
-
-def has_lost_element(evidence: Evidence) -> bool:
-    """Whether the lost reply had an element that its command has removed."""
-    hit = evidence.hit
-    return evidence.fault.has(Trait.UNANSWERED) and hit.has_written and hit.command.endswith(POPS)
-
-
-def _has_committed_again(evidence: Evidence) -> bool:
-    now, usual = ([sent.command for sent in call.requests] for call in (evidence.call, evidence.normal_call))
-    return evidence.hit.command == "exec" and "watch" in now and now.count("exec") > usual.count("exec")
+_IDLE: Final = "The server was back before the next request. Check an idle connection before use, or retry."
 
 
 def advice_for(evidence: Evidence) -> str:
     """The most specific advice that is known for a failed run."""
-    fault, failure = evidence.fault, evidence.failure
+    failure = evidence.failure
     assert failure is not None
-    if has_lost_element(evidence):
+    if evidence.has_lost_element:
         return POPPED
-    if evidence.has_lock_expired and not failure.classes.isdisjoint(("AssertionError", "LockError")):
+    if evidence.has_lock_expired and failure.classes & {"AssertionError", "LockError"}:
         return _LEASE
-    if advice := next((text for name, text in _BY_ERROR.items() if name in failure.classes), ""):
-        return advice
+    for name, advice in _BY_ERROR.items():
+        if name in failure.classes:
+            return advice
     if evidence.has_restarted_unseen and reads_like_break(failure.last_error):
-        return "The server was back before the next request. Check an idle connection before use, or retry."
-    if fault.has(Trait.UNANSWERED) and _has_committed_again(evidence):
+        return _IDLE
+    if _has_committed_again(evidence):
         return _WATCHED
-    if fault is Fault.LOST_REPLY and not (evidence.hit.has_written and evidence.is_resent):
-        return BROKEN
-    commands = [sent.command for sent in evidence.normal.requests if fault is Fault.RESTART]
-    lost = [text for name, text in _AFTER_RESTART.items() if any(name in each for each in commands)]
-    return " ".join([*lost, fault.advice])
+    return _advice_for_fault(evidence)
 
 
-def fix_for(race: Race) -> str:
-    """The advice for a race, with the atomic command that replaces its two requests if there is one."""
-    if race.pattern is Pattern.HALF_WRITTEN:
-        return "Do both writes in one command, MULTI or script."
-    if race.pattern is Pattern.TORN_READ:
-        return "Read everything in one command or MULTI, and expect that a value may be missing."
-    read, write, fix = race.first, race.second, ""
-    is_same_key, is_hash = read.keys == write.keys, write.command.startswith("h")
-    is_set = is_same_key and write.command in ("set", "setex", "psetex", "hset", "hmset")
-    if is_set and (read.reply is None or (read.command.endswith("exists") and not read.reply)):
-        command = "HSETNX" if is_hash else "SET NX"
-        fix = f"Use {command} and check its reply if the value is only created once."
-        fix += " For a counter, use INCR." * (b"1" in write.words[0][2:])
-    elif is_set and isinstance(read.reply, bytes) and read.reply.lstrip(b"-").isdigit():
-        fix = f"Change the number with {'HINCRBY' if is_hash else 'INCRBY or DECRBY'}, and check the reply."
-    elif (
-        is_same_key
-        and read.reply
-        and read.command in ("get", "exists")
-        and write.command in ("del", "unlink")
-    ):
-        fix = "Use GETDEL."
-    elif read.command in ("lindex", "lrange") and (write.command in _REMOVING or not is_same_key):
-        fix = "Take the element with LPOP or LMOVE."
-    elif is_same_key and write.command in ("sadd", "srem", "zrem", "hdel") and write.reply == 0:
-        fix = f"Go on only if {write.command.upper()} returns 1."
-    return f"{fix} Or {_ATOMIC}" if fix else _ATOMIC
+def _has_committed_again(evidence: Evidence) -> bool:
+    """Whether a WATCH loop has repeated its transaction, because the reply to EXEC was lost."""
+    if not evidence.has_unanswered_write or evidence.hit.command != "exec":
+        return False
+    commands = [sent.command for sent in evidence.call.requests]
+    usual_commands = [sent.command for sent in evidence.normal_call.requests]
+    return "watch" in commands and commands.count("exec") > usual_commands.count("exec")
+
+
+def _advice_for_fault(evidence: Evidence) -> str:
+    """The advice of the fault itself, adapted to the requests of the test."""
+    fault = evidence.fault
+    has_repeated_write = evidence.hit.has_written and evidence.is_resent
+    if fault is Fault.LOST_REPLY and not has_repeated_write:
+        return BROKEN  # An idempotent write, which the fault advises, would not help.
+    sentences = []
+    if fault is Fault.RESTART:
+        commands = {sent.command for sent in evidence.normal.requests}
+        if commands & EVALSHAS:
+            sentences.append("Load scripts again after NOSCRIPT.")
+        if commands & SUBSCRIBES:
+            sentences.append("Subscribe again.")
+    return " ".join([*sentences, fault.advice])

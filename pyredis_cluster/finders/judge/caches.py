@@ -37,14 +37,19 @@ class Caches(NamedTuple):
                     matching.add(pattern)
         return matching
 
-    def declare(self, key: bytes) -> bool:
+    def is_declared(self, key: bytes) -> bool:
         """Whether the user has said that a key is a cache."""
         return bool(self.patterns_matching([key]))
 
-    def include(self, key: bytes, state: KeyState | None = None) -> bool:
-        """Whether a key is probably a cache. A list with a TTL is more likely a queue."""
-        expires = state is not None and state.has_ttl and state.type not in ("list", "stream")
-        return expires or b"cache" in key.lower() or self.declare(key)
+    def has_name_of_cache(self, key: bytes) -> bool:
+        """Whether the name of a key alone shows that it is a cache."""
+        return b"cache" in key.lower() or self.is_declared(key)
+
+    def is_cache(self, key: bytes, state: KeyState | None) -> bool:
+        """Whether a key is probably a cache. A list or stream with a TTL is more likely a queue."""
+        if self.has_name_of_cache(key):
+            return True
+        return state is not None and state.has_ttl and state.type not in ("list", "stream")
 
 
 @lru_cache(maxsize=256)
@@ -62,7 +67,10 @@ def _patterns_in(text: str) -> tuple[str, ...]:
 
 
 def _is_one_pattern(parts: Sequence[str]) -> bool:
-    """Splitting `tile:*,*` or `top user:*` would declare other keys as caches, and hide their bugs."""
+    """Whether the parts belong together, as in `tile:*,*` or `top user:*`.
+
+    As separate patterns, they would declare other keys as caches, and hide their bugs.
+    """
     if "*" in parts:
         return True
     return "*" in parts[-1] and not any("*" in part for part in parts[:-1])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import math
 import pickletools
@@ -15,6 +14,7 @@ from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.values import Composite, Response, Value, value_of
 
 _WORD: Final = re.compile(r"[^\s<>,]+")
+_PICKLE_START: Final = b"\x80"
 _SPREADS: Final = 20
 _LEAST_MARGIN: Final = 0.5
 """A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
@@ -24,56 +24,88 @@ def is_like(value: Value, samples: Sequence[Value]) -> bool:
     """Whether a value equals the results of repeated runs, in all parts on which those agree."""
     if value in samples:
         return True
-    own: Any = _parsed(value)
-    usual: list[Any] = list(map(_parsed, samples))
-    if len(set(map(_form_of, usual))) > 1:
-        return True
-    if _form_of(own) != _form_of(usual[0]):
-        return isinstance(usual[0], str | bytes) and type(value) is type(samples[0]) and len(set(usual)) > 1
-    if isinstance(own, tuple):
-        return all(is_like(part, others) for part, *others in zip(own, *usual, strict=True))
-    if isinstance(own, Composite):
-        fields, others = dict(own.fields), [dict(each.fields) for each in usual]
-        steady = set(others[0]).intersection(*others)
-        return all(
-            name in fields and is_like(fields[name], [each[name] for each in others]) for name in steady
-        )
-    if len(set(usual)) == 1:
-        return bool(own == usual[0])
-    if isinstance(own, int | float):
-        return bool(abs(own - usual[0]) <= max(_SPREADS * (max(usual) - min(usual)), _LEAST_MARGIN))
+    parsed = _parsed(value)
+    parsed_samples: list[Any] = [_parsed(sample) for sample in samples]
+    forms = {_form_of(sample) for sample in parsed_samples}
+    if len(forms) > 1:
+        return True  # The samples agree on nothing.
+    if _form_of(parsed) in forms:
+        return _has_like_parts(parsed, parsed_samples)
+    # A random word, such as a hexadecimal id, may happen to parse as a number.
+    are_random_words = isinstance(parsed_samples[0], str | bytes) and len(set(samples)) > 1
+    return are_random_words and type(value) is type(samples[0])
+
+
+def _has_like_parts(value: Value, samples: list[Any]) -> bool:
+    """`is_like` for a parsed value and parsed samples, which all have the same form."""
+    if isinstance(value, tuple):
+        return all(is_like(part, sample_parts) for part, *sample_parts in zip(value, *samples, strict=True))
+    if isinstance(value, Composite):
+        return _has_like_fields(dict(value.fields), [dict(sample.fields) for sample in samples])
+    if len(set(samples)) == 1:
+        return value in samples
+    if isinstance(value, int | float):
+        margin = max(_SPREADS * (max(samples) - min(samples)), _LEAST_MARGIN)
+        return bool(abs(value - samples[0]) <= margin)
+    return True
+
+
+def _has_like_fields(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
+    """Compare the fields that all samples have. The names of the others are random."""
+    for name in set(samples[0]).intersection(*samples):
+        if name not in fields or not is_like(fields[name], [sample[name] for sample in samples]):
+            return False
     return True
 
 
 def _form_of(value: Value) -> object:
+    """The type and size of a value. Only values of one form can be compared part by part."""
     if isinstance(value, Composite):
         return value.kind, len(value.fields)
-    return len(value) if isinstance(value, tuple) else float if type(value) is int else type(value)
+    if isinstance(value, tuple):
+        return len(value)
+    if type(value) is int:
+        return float  # Redis and JSON may write 3.0 as 3.
+    return type(value)
 
 
 def _parsed(value: Value) -> Value:
     """The parts of a response, a pickle, JSON or a text, so that a random part does not hide the others."""
     if isinstance(value, Response):
         return value.status, value.body
-    with contextlib.suppress(ValueError, RecursionError):
-        if isinstance(value, bytes) and b"\x80" in value[:2]:  # It may have a prefix. Nothing is unpickled.
-            codes = pickletools.genops(value[value.index(b"\x80") :])
-            return tuple(
-                value_of(code.name if data is None else data)
-                for code, data, _ in codes
-                if code.name != "FRAME"
-            )
-        if isinstance(value, str | bytes):
-            return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
-    with contextlib.suppress(UnicodeDecodeError):
+    if not isinstance(value, str | bytes):
+        return value
+    try:
+        if isinstance(value, bytes) and _PICKLE_START in value[:2]:  # cachelib puts one byte before it.
+            return _parts_of_pickle(value[value.index(_PICKLE_START) :])
+        return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
+    except (ValueError, RecursionError):
+        return _words_of(value)
+
+
+def _parts_of_pickle(data: bytes) -> Value:
+    """The instructions of a pickle, which are not executed. Raises ValueError if it is malformed."""
+    parts = []
+    for opcode, argument, _position in pickletools.genops(data):
+        if opcode.name != "FRAME":  # It has the total length, which depends on the random parts.
+            parts.append(opcode.name if argument is None else value_of(argument))
+    return tuple(parts)
+
+
+def _words_of(value: str | bytes) -> Value:
+    """The words of a text. A single word and binary data stay as they are."""
+    try:
         text = value.decode() if isinstance(value, bytes) else value
-        if isinstance(text, str) and len(words := _WORD.findall(text)) > 1:
-            return tuple(words)
-    return value
+    except UnicodeDecodeError:
+        return value
+    words = _WORD.findall(text)
+    return tuple(words) if len(words) > 1 else value
 
 
 def _finite(text: str) -> float:
-    if math.isinf(number := float(text)):
+    """Parse a number. Raises ValueError for an id such as `12e999`, as all those would equal infinity."""
+    number = float(text)
+    if math.isinf(number):
         raise ValueError(text)
     return number
 
@@ -82,18 +114,28 @@ def leaves_of(value: Value) -> Iterator[Value]:
     """The numbers and strings that a value consists of."""
     match _parsed(value):
         case tuple(parts):
-            yield from (leaf for part in parts for leaf in leaves_of(part))
+            for part in parts:
+                yield from leaves_of(part)
         case Composite(fields=fields):
             yield from leaves_of(fields)
+        case bytes(data):
+            yield data.decode(errors="replace")
         case leaf:
-            yield leaf.decode(errors="replace") if isinstance(leaf, bytes) else leaf
+            yield leaf
 
 
-def content_of(state: KeyState | None) -> Value:
-    """A key as a value. Overlapping calls may add to a list in any order."""
+def is_state_like(state: KeyState | None, samples: Sequence[KeyState | None]) -> bool:
+    """`is_like` for the state of a key."""
+    return is_like(_content_of(state), [_content_of(sample) for sample in samples])
+
+
+def _content_of(state: KeyState | None) -> Value:
+    """The state of a key as a value that `is_like` can compare."""
     if state is None or state.items is None:
         return state
     if state.type == "string":
-        return state.has_ttl, state.items[0][0]
-    items = Counter(name for name, _ in state.items).items() if state.type == "list" else state.items
-    return state.has_ttl, state.size, Composite(state.type, tuple(items))
+        return state.has_ttl, state.items  # Its size depends on its random parts.
+    items = state.items
+    if state.type == "list":  # Overlapping calls may add to a list in any order.
+        items = tuple(Counter(element for element, _ in items).items())
+    return state.has_ttl, state.size, Composite(state.type, items)

@@ -1,4 +1,4 @@
-"""The records of a normal and a faulted run, and the facts that the rules read from them."""
+"""The records of a normal and a faulted run, and the facts that several rules read from them."""
 
 from __future__ import annotations
 
@@ -7,41 +7,56 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from pyredis_cluster.finders.faults import Fault, When
+from pyredis_cluster.finders.command_sets import POPS
+from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.comparison import is_like
-from pyredis_cluster.finders.project import Role
+from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import Break, Call, Listener, Run, Sent
+from pyredis_cluster.finders.record.runs import Call, Listener, Run, Sent, keys_of
 
-POPS: Final = ("pop", "popmin", "popmax")
-"""The endings of the commands that remove what they return."""
-_CONSUMING: Final = (*POPS, "lmove", "lmovem", "poplpush", "xreadgroup")
-_QUEUE: Final = (*_CONSUMING, "push")
+_COMPILED_CLIENTS: Final = ("glide/", "glide_shared/")
+"""The packages of clients that send, retry and reconnect in compiled code."""
 
 
 @dataclass(frozen=True)
 class Evidence:
-    """`run` has reached its point. `follow_up` is a further run that some failures need; see `RunSpec`."""
+    """A `run` whose fault has happened, and the `normal` run of the same test.
+
+    The *twin* of a request, call or key is its counterpart in the normal run.
+    """
 
     normal: Run
     run: Run
     follow_up: Run | None = None
+    """The further run that a rule has asked for."""
     repetition: Run = Run()  # noqa: RUF009 - immutable
-    """A later normal run, which shows what varies."""
+    """A later normal run, which shows the parts of results that vary."""
     caches: Caches = Caches()  # noqa: RUF009
+    is_of_command: bool = False
+    """Whether the test is the command of `run`, whose calls are never known."""
+
+    @property
+    def point(self) -> Point:
+        """The injection point of `run`."""
+        assert self.run.injection.point is not None
+        return self.run.injection.point
 
     @property
     def fault(self) -> Fault:
         """The fault of `run`."""
-        assert self.run.injection.point is not None
-        return self.run.injection.point.fault
+        return self.point.fault
 
     @property
     def hit(self) -> Sent:
         """The request that got the fault."""
         assert self.run.hit is not None
         return self.run.hit
+
+    @property
+    def later(self) -> Sequence[Sent]:
+        """The requests from the fault on, beginning with `hit`."""
+        return [sent for sent in self.run.requests if sent.number >= self.hit.number]
 
     @property
     def failure(self) -> Failure | None:
@@ -54,38 +69,45 @@ class Evidence:
 
     @cached_property
     def twin(self) -> Sent | None:
-        """The request of the normal run that corresponds to `hit`."""
-        assert self.run.injection.point is not None
-        return self.normal.request_at(self.run.injection.point)
+        """The twin of `hit`. There is none if the test's requests differ from run to run."""
+        return self.normal.request_at(self.point)
+
+    @cached_property
+    def _calls(self) -> tuple[Call, Call]:
+        """The calls that have sent `hit` and its twin. Unless both are known, each run counts as one call."""
+        call = self.run.call_of(self.hit)
+        normal_call = self.normal.call_of(self.twin)
+        if call is None or normal_call is None:
+            return self.run.whole, self.normal.whole
+        return call, normal_call
+
+    @property
+    def call(self) -> Call:
+        """The test's call during which the fault has happened."""
+        return self._calls[0]
+
+    @property
+    def normal_call(self) -> Call:
+        """The twin of `call`."""
+        return self._calls[1]
 
     @property
     def knows_calls(self) -> bool:
-        """Whether `call` and `normal_call` are recorded. In another process, the whole run is one call."""
-        return bool(self.run.call_of(self.hit) and self.twin and self.normal.call_of(self.twin))
-
-    @cached_property
-    def call(self) -> Call:
-        """The test's call during which the fault has happened."""
-        return (self.knows_calls and self.run.call_of(self.hit)) or self.run.whole
-
-    @cached_property
-    def normal_call(self) -> Call:
-        """The same call in the normal run."""
-        return (self.knows_calls and self.twin and self.normal.call_of(self.twin)) or self.normal.whole
-
-    @property
-    def is_traced(self) -> bool:
-        """Whether the calls are real. For a crash in another process, nearby requests stand in for one."""
+        """Whether `call` and `normal_call` were traced. Otherwise, a range of requests stands in for each."""
         return self.normal_call.place is not None
 
     @property
-    def later(self) -> Sequence[Sent]:
-        """The requests from the fault on."""
-        return [sent for sent in self.run.requests if sent.number >= self.hit.number]
+    def follows_client(self) -> bool:
+        """Whether the tracer can see how the test's Redis client sends requests and handles errors."""
+        for call in self.normal.calls:
+            for operation in call.operations or [call]:
+                if operation.place is not None and not operation.place.line.startswith(_COMPILED_CLIENTS):
+                    return True
+        return False
 
     @property
     def operation(self) -> Call | None:
-        """The call of the client that has met the fault."""
+        """The call of the Redis client that has met the fault."""
         return self.run.operation_of(self.hit)
 
     @property
@@ -94,153 +116,130 @@ class Evidence:
         return self.fault is Fault.RESTART and self.run.injection.when is When.AFTER
 
     @property
+    def has_unanswered_write(self) -> bool:
+        """Whether `hit` has changed data, but its reply was lost or late."""
+        return self.fault.has(Trait.UNANSWERED) and self.hit.has_written
+
+    @property
+    def has_lost_element(self) -> bool:
+        """Whether the lost reply had an element that its command has removed."""
+        return self.has_unanswered_write and self.hit.command in POPS
+
+    @property
     def has_lock_expired(self) -> bool:
         """Whether a key that was taken like a lock has expired while the fault lasted."""
-        return any(x.is_claim and self.run.injection.expired.intersection(x.keys) for x in self.run.requests)
+        locks = keys_of(sent for sent in self.run.requests if sent.is_claim)
+        return bool(locks & self.run.injection.expired)
 
     @property
     def is_cut_short(self) -> bool:
         """Whether `call` could not finish, because the test or the time limit has stopped it."""
-        is_cancelled = self.call.error is not None and "CancelledError" in self.call.error.classes
-        return (
-            is_cancelled or self.ends_with(Verdict.NO_END) or (self.knows_calls and not self.call.has_ended)
-        )
-
-    def twin_of(self, call: Call) -> Call | None:
-        """The normal run's call for one that has met the fault, possibly before its first request."""
-        if call is self.call:
-            return self.normal_call
-        at = self.twin.number if self.twin is not None else 0
-        nearest_first = [*self.normal.requests[at:], *reversed(self.normal.requests[:at])]
-        return next((x for x in map(self.normal.call_of, nearest_first) if x and x.place == call.place), None)
-
-    @cached_property
-    def twin_keys(self) -> dict[bytes, bytes]:
-        """The names that the keys of `call` have in the normal run. They differ if they are random."""
-        pairs = zip(self.call.requests, self.normal_call.requests, strict=False)
-        alike = [(one, other) for one, other in pairs if one.command == other.command]
-        names = {key: twin for a, b in alike[::-1] for key, twin in zip(a.after, b.after, strict=False)}
-        usual = self.normal_call.after
-        return {key: key if key in usual else names.get(key, key) for key in self.call.after}
-
-    def _repeats_in(self, requests: Sequence[Sent]) -> list[Sent]:
-        hit = self.hit
-        equal = [each for each in requests if each.digest == hit.digest and each.number > hit.number]
-        return [each for each in equal if each.connection != hit.connection]
-
-    @cached_property
-    def client_repeats(self) -> list[Sent]:
-        """The client's own repetitions of `hit`. Without calls, any repetition is taken for the client's."""
-        if self.operation is not None:
-            return self._repeats_in(self.operation.requests)
-        return self._repeats_in(self.run.requests)[:1] * is_resent(self.run, self.normal)
-
-    @cached_property
-    def own_repeats(self) -> list[Sent]:
-        """The repetitions of `hit` that the application has made after an error."""
-        operation, twin = self.operation, self.twin
-        if not (self.knows_calls and twin and operation and operation.error):
-            return []
-        later = [each for each in self.normal_call.requests if each.number > twin.number]
-        repeats = self._repeats_in(self.call.requests)
-        return repeats[: max(len(repeats) - sum(each.digest == twin.digest for each in later), 0)]
-
-    @property
-    def is_resent(self) -> bool:
-        """Whether the client or the application has sent `hit` again."""
-        return bool(self.client_repeats or self.own_repeats)
-
-    def changes_again(self, repeats: Sequence[Sent]) -> bool:
-        """Whether `hit` has written, and these repetitions have taken the data further."""
-        last = repeats[-1] if repeats and self.hit.has_written else None
-        return last is not None and last.after not in (last.before, self.hit.after)
-
-    def is_reported(self, broken: Break) -> bool:
-        """Whether the application's caller has learned of a connection error."""
-        call, usual = broken.call, self.twin_of(broken.call)
-        if call.returns_error or (call.view_error is not None and call.view_error.is_of_connection):
-            return True
-        usual = usual or Call()
-        takes = [each for each in usual.requests if each.command.endswith(_CONSUMING)]
-        if call.error is not None:
-            # Nobody waits for a thread or task that the application has started, or that only listens.
-            is_polling = not call.is_async and not all(each.has_written for each in takes)
-            is_listener = (
-                (self.absent or is_polling) and call.role is not Role.CLIENT and usual.result is None
-            )
-            is_unrelated = "AssertionError" in call.error.classes
-            return not (is_unrelated or (call.is_root and (call.is_detached or is_listener)))
-        # For a worker, False only says that it has done no job. So it does after an error of another meaning.
-        is_ambiguous = call.result is None or takes or "WatchError" in broken.error.classes
-        return not is_ambiguous and self.has_other_result(call)
-
-    def has_other_result(self, call: Call) -> bool:
-        """Whether a call has returned something else than it does in normal runs."""
-        if (usual := self.twin_of(call)) is None or not call.has_ended:
-            return False
-        again = [
-            x for x in self.repetition.calls if (x.place, x.occurrence) == (usual.place, usual.occurrence)
-        ]
-        return not is_like(call.result, [each.result for each in (usual, *again)])
-
-    @cached_property
-    def is_told(self) -> bool:
-        """Whether a connection error has reached the test, which may have dropped it."""
-        failure = self.run.failure
-        is_raised = failure is not None and failure.is_of_connection and not failure.is_endless
-        # A test that gives up waiting for a listener raises TimeoutError, too.
-        has_given_up = bool(self.absent) and not self.ends_with(Verdict.CLIENT_ERROR)
-        return (is_raised and not has_given_up) or any(map(self.is_reported, self.run.breaks))
-
-    @property
-    def swallowed(self) -> Sequence[Break]:
-        """The connection errors of a failed test, if none of them has reached it."""
-        return self.run.breaks if self.failure is not None and not self.is_told else []
+        return self.call.is_abandoned or self.ends_with(Verdict.NO_END)
 
     @property
     def absent(self) -> list[Listener]:
         """The clients that waited for messages or elements before the fault, and have not done so again."""
         return absent_in(self.run)
 
+    def twin_of(self, call: Call) -> Call | None:
+        """The twin of a call that has met the fault, possibly before its first request."""
+        if call is self.call:
+            return self.normal_call
+        start = self.twin.number if self.twin is not None else 0
+        nearest_first = [*self.normal.requests[start:], *reversed(self.normal.requests[:start])]
+        for sent in nearest_first:
+            candidate = self.normal.call_of(sent)
+            if candidate is not None and candidate.place == call.place:
+                return candidate
+        return None
+
+    def twin_key(self, key: bytes) -> bytes:
+        """The twin of a key of `call`. It has another name only if the name is random."""
+        if key in self.normal_call.after:
+            return key
+        for sent, twin in zip(self.call.requests, self.normal_call.requests, strict=False):
+            names = dict(zip(sent.after, twin.after, strict=False))
+            if sent.command == twin.command and key in names:
+                return names[key]
+        return key
+
+    def has_other_result(self, call: Call) -> bool:
+        """Whether a call has returned something else than it does in normal runs."""
+        twin = self.twin_of(call)
+        if twin is None or not call.has_ended:
+            return False
+        usual_results = [twin.result]
+        for other in self.repetition.calls:
+            if (other.place, other.occurrence) == (twin.place, twin.occurrence):
+                usual_results.append(other.result)
+        return not is_like(call.result, usual_results)
+
+    @cached_property
+    def client_repeats(self) -> list[Sent]:
+        """The client's own repetitions of `hit`. Without calls, any repetition is taken for the client's."""
+        if self.operation is not None:
+            return self._repeats_in(self.operation)
+        if is_resent(self.run, self.normal):
+            return self._repeats_in(self.run.whole)[:1]
+        return []
+
+    @cached_property
+    def application_repeats(self) -> list[Sent]:
+        """The repetitions of `hit` that the application has made, after the client has raised an error."""
+        if not self.knows_calls:
+            return []
+        assert self.operation is not None
+        assert self.twin is not None
+        if self.operation.error is None:
+            return []
+        repeats = self._repeats_in(self.call)
+        # The call may send the same request several times even without a fault.
+        extra_count = len(repeats) - len(_later_copies(self.twin, self.normal_call))
+        return repeats[: max(extra_count, 0)]
+
+    def _repeats_in(self, call: Call) -> list[Sent]:
+        """The later copies of `hit`. A retry uses a new connection, because the old one has failed."""
+        return [sent for sent in _later_copies(self.hit, call) if sent.connection != self.hit.connection]
+
+    @property
+    def is_resent(self) -> bool:
+        """Whether the client or the application has sent `hit` again."""
+        return bool(self.client_repeats or self.application_repeats)
+
+    def changes_again(self, repeats: Sequence[Sent]) -> bool:
+        """Whether `hit` has changed data, and the last of these repetitions has changed it further."""
+        if not repeats or not self.hit.has_written:
+            return False
+        last = repeats[-1]
+        return last.after not in (last.before, self.hit.after)
+
 
 def absent_in(run: Run) -> list[Listener]:
     """The listeners of a run that have not come back, or whose thread or task has quit over an error."""
     # redis-py subscribes again before it raises the error, so the server sees such a listener come back.
-    has_quit = any(each.is_fatal for each in run.breaks)
+    has_quit = any(broken.is_fatal for broken in run.breaks)
     return [each for each in run.injection.listeners if each.is_absent or (has_quit and each.is_subscriber)]
 
 
 def is_resent(run: Run, normal: Run) -> bool:
-    """Whether identical requests follow the one with the fault sooner or more often than without a fault."""
-    if run.hit is None or run.injection.point is None or run.injection.was_only_slow:
-        return False  # A client that has got its reply makes a new request.
-    now, usual = (
-        [at for at, x in enumerate(each.requests[sent.number :]) if x.digest == sent.digest] if sent else []
-        for each, sent in ((run, run.hit), (normal, normal.request_at(run.injection.point)))
-    )
-    return len(now) > len(usual) or now[:1] == [0] != usual[:1]
+    """Whether copies of the request with the fault follow it sooner or more often than in the normal run."""
+    if run.injection.was_only_slow:
+        return False  # The client has got its reply, so a copy is a new request.
+    assert run.injection.point is not None
+    distances = _distances_to_copies(run.hit, run)
+    usual_distances = _distances_to_copies(normal.request_at(run.injection.point), normal)
+    if len(distances) > len(usual_distances):
+        return True
+    # A test that fails after the retry never gets to its usual copies.
+    return 1 in distances and 1 not in usual_distances
 
 
-def lasting_writes(call: Call, caches: Caches) -> list[Sent]:
-    """The requests of a call that publish a message, or change data which is not just a cache."""
-    before, after = call.before, call.after
-    missed = {key for sent in call.requests if sent.command in ("get", "mget") for key in sent.keys}
-    lasting = {
-        key
-        for key in after
-        if (state := after[key] or before[key]) is not None
-        and not caches.include(key, state)
-        and not (key in missed and before[key] is None)
-    }
-    return [
-        sent
-        for sent in call.requests
-        if sent.command.endswith("publish")
-        or (
-            sent.has_written
-            and (
-                not lasting.isdisjoint(sent.after)
-                or (sent.command.endswith(_QUEUE) and not all(map(caches.declare, sent.keys)))
-            )
-        )
-    ]
+def _distances_to_copies(request: Sent | None, run: Run) -> list[int]:
+    """How many requests later each copy of a request comes: 1 if it follows directly."""
+    if request is None:
+        return []
+    return [copy.number - request.number for copy in _later_copies(request, run.whole)]
+
+
+def _later_copies(request: Sent, call: Call) -> list[Sent]:
+    return [sent for sent in call.requests if sent.digest == request.digest and sent.number > request.number]

@@ -1,101 +1,141 @@
-"""Derives from a normal run what the death of the application between two requests would leave behind."""
+"""Finds the data that exists before and after a call, but nowhere if the application dies in between."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from difflib import SequenceMatcher
-from typing import Final
+from typing import Final, NamedTuple
 
-from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.command_sets import DELETES
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Call, Injection, Run, Sent
+from pyredis_cluster.finders.record.runs import Sent
+from pyredis_cluster.finders.values import Value
 
-_NEAR: Final = 3
-"""If calls are unknown, a write and so many earlier requests of its connection count as one call."""
-_DELETIONS: Final = (b"del", b"unlink", b"getdel")
+_READABLE_TYPES: Final = ("string", "list", "set", "zset", "hash")
 _LEAST_VALUE: Final = 4
 """A shorter value, such as that of a flag, may well be equal to another by chance."""
 _LEAST_PART: Final = 8
 """An element of this length is also recognized within a longer one, as an id is within a message."""
+_LEAST_SIMILARITY: Final = 0.7
+_MOST_COMPARED_BYTES: Final = 500
 
 
-def derived_at(point: Point, normal: Run) -> Evidence:
-    """The evidence for a point that needs no run. A crash ends the call just before the request."""
-    twin = normal.request_at(point)
-    assert twin is not None
-    if point.fault is Fault.NO_FAULT:
-        return Evidence(normal, replace(normal, injection=Injection(point, twin), breaks=()))
-    if (call := normal.call_of(twin)) is None:
-        own = [each for each in normal.requests[: twin.number] if each.connection == twin.connection]
-        normal = replace(normal, calls=(call := Call(tuple(own[-_NEAR - 1 :])),))
-    hit = replace(twin, has_written=False, before={}, after={})
-    requests = (*(each for each in call.requests if each.number < twin.number), hit)
-    return Evidence(
-        normal, Run(requests, (Call(requests),), (), Injection(point, hit), passwords=normal.passwords)
-    )
+class Loss(NamedTuple):
+    """`remover` has taken away a key or an `element` of it, and `storer` would have stored it again."""
+
+    remover: Sent
+    storer: Sent
+    key: bytes
+    element: bytes | None = None
 
 
-def losses(
-    done: Call, whole: Call, caches: Caches, *, knows_call: bool
-) -> Iterator[tuple[Sent, Sent, bytes, bytes]]:
-    """Find data that exists before and after the `whole` call, but nowhere after the part that is `done`.
+class Crash:
+    """The data at the moment of an `app_crash`, compared with that before and after the normal call."""
 
-    Yields the request that removes it, the one that stores it again, its key, and the element or else b"".
-    """
-    before, after = whole.before, whole.after
-    between = {**before, **done.after}
-    rest = [each for each in whole.requests[len(done.requests) - 1 :] if each.has_written]
-    written = {key: sent for sent in done.requests if sent.has_written for key in sent.after}
-    if any(_is_opaque(between[key]) for key in written):
-        return  # The data may be in there.
-    present = set().union(*map(_elements, between.values()))
-    for key, remover in written.items():
-        if (old := before[key]) is None or caches.include(key, old):
-            continue
-        # Without calls, a deleted and rewritten key is most likely the set-up of a test.
-        is_deleted = between[key] is None and any(x[0].lower() in _DELETIONS for x in remover.words)
-        if knows_call and is_deleted and after[key] is not None:
-            yield from ((remover, each, key, b"") for each in rest if each.after.get(key))
-        for element in sorted(_removed(old, between[key])):
-            if not _has(present, element):
-                homes = {name for name in after if _has_gained(between[name], after[name], element)}
-                homes -= set() if knows_call else {key}
-                yield from ((remover, each, key, element) for each in rest if homes.intersection(each.after))
+    def __init__(self, evidence: Evidence) -> None:
+        self._evidence = evidence
+        self._before = evidence.normal_call.before
+        self._at_crash = {**self._before, **evidence.call.after}
+        self._after = evidence.normal_call.after
+        writes = [sent for sent in evidence.normal_call.requests if sent.has_written]
+        self._done = [sent for sent in writes if sent.number < evidence.hit.number]
+        self._pending = writes[len(self._done) :]
+
+    def losses(self) -> Iterator[Loss]:
+        """Yield the keys and elements that the crash loses, except for caches."""
+        last_writes = {key: sent for sent in self._done for key in sent.after}
+        if any(_is_opaque(self._at_crash[key]) for key in last_writes):
+            return  # The data may be in that key.
+        for key, remover in last_writes.items():
+            old_state = self._before[key]
+            if old_state is not None and not self._evidence.caches.is_cache(key, old_state):
+                yield from self._lost_key(key, remover)
+                yield from self._lost_elements(key, old_state, remover)
+
+    def _lost_key(self, key: bytes, remover: Sent) -> Iterator[Loss]:
+        """Yield the loss of a key that the call deletes in order to write it again."""
+        if not self._evidence.knows_calls:
+            return  # This is most likely the set-up of a test.
+        if self._at_crash[key] is not None or self._after[key] is None:
+            return
+        if remover.commands.isdisjoint(DELETES | {"getdel"}):
+            return  # The key is gone only because its last element is.
+        for storer in self._pending:
+            if storer.after.get(key) is not None:
+                yield Loss(remover, storer, key)
+
+    def _lost_elements(self, key: bytes, old_state: KeyState, remover: Sent) -> Iterator[Loss]:
+        """Yield the loss of each element that has left a key, and has not reached its destination."""
+        present = {element for state in self._at_crash.values() for element in _elements_of(state)}
+        for element in sorted(_removed_elements(old_state, self._at_crash[key])):
+            if _contains(present, element):
+                continue
+            destinations = {name for name in self._after if self._gains(name, element)}
+            if not self._evidence.knows_calls:
+                destinations.discard(key)  # The next test may simply add the same element.
+            for storer in self._pending:
+                if destinations.intersection(storer.after):
+                    yield Loss(remover, storer, key, element)
+
+    def _gains(self, key: bytes, element: bytes) -> bool:
+        """Whether the rest of the call would add an element to a key."""
+        final_state = self._after[key]
+        if final_state is None:
+            return False
+        added = _elements_of(final_state) - _elements_of(self._at_crash[key])
+        if _contains(added, element):
+            return True
+        if final_state.type == "hash":
+            return False  # A similar value in a hash is more likely a status record than the job.
+        return any(_is_edited_copy(element, candidate) for candidate in added)
 
 
 def _is_opaque(state: KeyState | None) -> bool:
-    return state is not None and (
-        state.items is None or state.type not in ("string", "list", "set", "zset", "hash")
-    )
+    """Whether a key exists, but its elements are not recorded because of its size or type."""
+    if state is None:
+        return False
+    return state.items is None or state.type not in _READABLE_TYPES
 
 
-def _elements(state: KeyState | None) -> set[bytes]:
-    items = state.items or () if state is not None else ()
-    return {each for item in items for each in item if isinstance(each, bytes)}
+def _elements_of(state: KeyState | None) -> set[bytes]:
+    """The members, fields and values of a key."""
+    return {part for item in _items_of(state).items() for part in item if isinstance(part, bytes)}
 
 
-def _removed(old: KeyState, new: KeyState | None) -> set[bytes]:
+def _removed_elements(old: KeyState, new: KeyState | None) -> set[bytes]:
     """The members and fields that are gone, with their values. An overwritten value is not removed."""
-    kept = dict(new.items or ()) if new is not None else {}
-    gone = [(name, value) for name, value in old.items or () if isinstance(name, bytes) and name not in kept]
     if old.type == "string":
-        return {value for value, _ in gone if new is None and len(value) >= _LEAST_VALUE}
-    values = {value for _, value in gone if isinstance(value, bytes) and len(value) >= _LEAST_VALUE}
-    return {name for name, _ in gone if name} | values
+        if new is not None:
+            return set()
+        return {value for value in _elements_of(old) if len(value) >= _LEAST_VALUE}
+    kept = _items_of(new)
+    removed = set()
+    for name, value in _items_of(old).items():
+        if isinstance(name, bytes) and name not in kept:
+            removed.add(name)
+            if isinstance(value, bytes) and len(value) >= _LEAST_VALUE:
+                removed.add(value)
+    return removed - {b""}
 
 
-def _has_gained(old: KeyState | None, new: KeyState | None, element: bytes) -> bool:
-    """Whether a key has got the element, or an edited copy of it, such as a job with a higher retry count."""
-    added = _elements(new) - _elements(old)
-    copies = added if element.startswith(b"{") and new is not None and new.type != "hash" else ()
-    return _has(added, element) or any(
-        SequenceMatcher(None, element[:500], x[:500]).ratio() > 0.7 for x in copies
-    )
+def _items_of(state: KeyState | None) -> dict[Value, Value]:
+    """The members or fields of a key, each with its score or value; empty if they are not recorded."""
+    if state is None or state.items is None:
+        return {}
+    return dict(state.items)
 
 
-def _has(elements: set[bytes], element: bytes) -> bool:
-    return element in elements or (len(element) >= _LEAST_PART and any(element in each for each in elements))
+def _contains(elements: set[bytes], element: bytes) -> bool:
+    """Whether an element is one of these or, if it is long enough, a part of one."""
+    if len(element) < _LEAST_PART:
+        return element in elements
+    return any(element in candidate for candidate in elements)
+
+
+def _is_edited_copy(element: bytes, candidate: bytes) -> bool:
+    """Whether `candidate` is much like a JSON object, as a job is with a higher retry count."""
+    if not element.startswith(b"{"):
+        return False  # Two ids, such as job:17 and job:18, are similar, too.
+    matcher = SequenceMatcher(None, element[:_MOST_COMPARED_BYTES], candidate[:_MOST_COMPARED_BYTES])
+    return matcher.ratio() > _LEAST_SIMILARITY

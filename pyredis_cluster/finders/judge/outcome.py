@@ -6,82 +6,119 @@ from collections.abc import Sequence
 from functools import cached_property
 
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.comparison import content_of, is_like
-from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent
-from pyredis_cluster.finders.values import Composite, Value
+from pyredis_cluster.finders.judge.comparison import is_like, is_state_like
+from pyredis_cluster.finders.record.key_states import KeyState, States
+from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent, keys_of
+from pyredis_cluster.finders.values import Composite, Response, Value
+
+_Order = Sequence[Run]
+"""The repeated runs of the two calls in one order."""
 
 
 class Outcome:
     """The results and the data of `run`, which is one of the overlapping runs."""
 
     def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
-        self._overlap, self._run, self._caches = overlap, run, caches
-
-    @cached_property
-    def _originals(self) -> dict[bytes, KeyState | None]:
-        """The first state of the keys that are written in each run of one order. Other names are random."""
-        originals: dict[bytes, KeyState | None] = {}
-        for runs in (self._overlap.runs, *self._overlap.serial):
-            first, *others = map(_written_in, runs)
-            originals |= {key: state for key, state in first.items() if all(key in each for each in others)}
-        return originals
-
-    def final(self, run: Run, key: bytes) -> KeyState | None:
-        """The state of a key at the end of a run."""
-        writes = (sent for sent in reversed(run.requests) if sent.has_written and key in sent.after)
-        return next((sent.after[key] for sent in writes), self._originals.get(key))
-
-    def ends_like(self, runs: Sequence[Run], key: bytes) -> bool:
-        """Whether a key ends as in these runs of one serial order."""
-        state, usual = self.final(self._run, key), [self.final(run, key) for run in runs]
-        is_refilled = any(is_miss(sent) and key in sent.keys for sent in runs[0].requests)
-        if state is None and usual[0] is not None and self._caches.include(key, usual[0]) and is_refilled:
-            return True  # A cache may always lack an entry.
-        return is_like(content_of(state), list(map(content_of, usual)))
-
-    def has_random_keys_of(self, runs: Sequence[Run]) -> bool:
-        """Whether as many keys with random names were written."""
-        own, *usual = (len(_written_in(run).keys() - self._originals) for run in (self._run, *runs))
-        return is_like(own, usual)
-
-    def has_data_of(self, runs: Sequence[Run]) -> bool:
-        """Whether all keys end as in these runs."""
-        return self.has_random_keys_of(runs) and all(self.ends_like(runs, key) for key in self._originals)
-
-    def has_results_of(self, runs: Sequence[Run]) -> bool:
-        """Whether both calls end as in these runs."""
-        return is_like(_results_of(self._run), list(map(_results_of, runs)))
+        self._orders = overlap.serial
+        self._run = run
+        self._caches = caches
+        self._initial_states = _initial_states(overlap)
 
     def is_serial(self) -> bool:
-        """Whether one serial order has the same results and data."""
-        return any(self.has_results_of(runs) and self.has_data_of(runs) for runs in self._overlap.serial)
+        """Whether one serial order has both the same results and the same data."""
+        return any(self._has_results_of(order) and self._has_data_of(order) for order in self._orders)
+
+    def has_serial_results(self) -> bool:
+        """Whether both calls end as in one of the serial orders."""
+        return any(self._has_results_of(order) for order in self._orders)
+
+    def has_serial_data(self) -> bool:
+        """Whether all keys end as in one of the serial orders."""
+        return any(self._has_data_of(order) for order in self._orders)
+
+    def has_serial_value(self, key: bytes) -> bool:
+        """Whether this key ends as in one of the serial orders."""
+        return any(self._has_value_of(order, key) for order in self._orders)
+
+    def has_serial_key_count(self) -> bool:
+        """Whether the calls have written as many keys with random names as in one of the serial orders."""
+        return any(self._has_key_count_of(order) for order in self._orders)
 
     @cached_property
     def damaged(self) -> list[bytes]:
         """The keys that end as in neither serial order; if there are none, those that fit only one."""
-        fits = {
-            key: sum(self.ends_like(runs, key) for runs in self._overlap.serial) for key in self._originals
-        }
-        return [key for key in fits if not fits[key]] or [key for key in fits if fits[key] == 1]
+        keys = self._initial_states
+        if wrong_keys := [key for key in keys if not self.has_serial_value(key)]:
+            return wrong_keys
+        return [key for key in keys if not all(self._has_value_of(order, key) for order in self._orders)]
+
+    def final_state(self, key: bytes) -> KeyState | None:
+        """The state of a key after both calls."""
+        return self._state_after(self._run, key)
+
+    def _state_after(self, run: Run, key: bytes) -> KeyState | None:
+        return run.writes.after.get(key, self._initial_states.get(key))
+
+    def _has_results_of(self, order: _Order) -> bool:
+        return is_like(_results_of(self._run), [_results_of(run) for run in order])
+
+    def _has_data_of(self, order: _Order) -> bool:
+        if not self._has_key_count_of(order):
+            return False
+        return all(self._has_value_of(order, key) for key in self._initial_states)
+
+    def _has_value_of(self, order: _Order, key: bytes) -> bool:
+        state = self.final_state(key)
+        if state is None and self._is_refilled_cache(order[0], key):
+            return True  # A cache may always lack an entry.
+        return is_state_like(state, [self._state_after(run, key) for run in order])
+
+    def _is_refilled_cache(self, run: Run, key: bytes) -> bool:
+        """Whether a run has missed a key, and has left it as a cache entry."""
+        missed_keys = keys_of(sent for sent in run.requests if is_miss(sent))
+        return key in missed_keys and self._caches.is_cache(key, self._state_after(run, key))
+
+    def _has_key_count_of(self, order: _Order) -> bool:
+        return is_like(self._random_key_count(self._run), [self._random_key_count(run) for run in order])
+
+    def _random_key_count(self, run: Run) -> int:
+        return len(run.writes.after.keys() - self._initial_states)
 
 
-def _written_in(run: Run) -> dict[bytes, KeyState | None]:
-    return {key: state for x in reversed(run.requests) if x.has_written for key, state in x.before.items()}
+def _initial_states(overlap: Overlap) -> States:
+    """The first state of each key that all runs of some order write. Other keys have random names."""
+    states = {}
+    for order in (overlap.runs, *overlap.serial):
+        for key, state in order[0].writes.before.items():
+            if all(key in run.writes.before for run in order):
+                states[key] = state
+    return states
 
 
 def result_of(call: Call) -> Value:
-    """What a call has returned, or the class of its exception."""
+    """The return value of a call, or the class of its exception."""
     return Composite(call.error.kind) if call.error else call.result
 
 
+def answer_of(call: Call) -> Value:
+    """The part of a result that says yes or no: an exception's class, a status, None or a boolean."""
+    if isinstance(call.result, Response):
+        return call.result.status
+    if isinstance(call.result, bool | None):
+        return result_of(call)
+    return "any other value"
+
+
 def _results_of(run: Run) -> Value:
-    """Even random results tell whether both calls have got the same."""
-    one, other = map(result_of, run.calls)
-    return one, other, one == other
+    """The results of both calls, and whether they are equal. That can be compared even if they are random."""
+    first, second = map(result_of, run.calls)
+    return first, second, first == second
 
 
 def is_miss(sent: Sent) -> bool:
     """Whether a read has found a value missing."""
-    replies = sent.reply if isinstance(sent.reply, tuple) else (sent.reply,)
-    return sent.effect is Effect.READ and (not replies or None in replies)
+    if sent.effect is not Effect.READ:
+        return False
+    if isinstance(sent.reply, tuple):
+        return not sent.reply or None in sent.reply
+    return sent.reply is None

@@ -1,32 +1,36 @@
-"""Decides whether two overlapping calls show a race. Their two serial orders are the specification."""
+"""Decides whether two overlapping calls show a race. Their two serial orders are the specification.
+
+Call A is paused while call B runs. If the outcome is that of neither serial order, one of three patterns
+must explain it: a stale write, a torn read or half-written data. The patterns come first in this file.
+They are followed by the reasons for which a stale write is only a warning.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from enum import Enum, auto
-from functools import cached_property
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
+from pyredis_cluster.finders.command_sets import WAITING
+from pyredis_cluster.finders.judge.cache_fill import is_surely_cache_fill, looks_like_cache_fill
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.comparison import content_of, is_like, leaves_of
-from pyredis_cluster.finders.judge.outcome import Outcome, is_miss, result_of
-from pyredis_cluster.finders.plan.pauses import differing_reads, subject_of
-from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent
+from pyredis_cluster.finders.judge.comparison import is_like, is_state_like, leaves_of
+from pyredis_cluster.finders.judge.outcome import answer_of, result_of
+from pyredis_cluster.finders.judge.paused_call import PausedCall
+from pyredis_cluster.finders.plan.pauses import subject_of
+from pyredis_cluster.finders.record.runs import Effect, Overlap, Sent, changes_in, keys_of, writes_to
 from pyredis_cluster.finders.values import Composite, Response, Value
 
-_WAITS: Final = ("bl", "br", "bz", "xread")
+_CONDITIONAL_SETS: Final = frozenset({"set", "setnx", "msetnx", "hsetnx", "json.set"})
 
 
 class Pattern(Enum):
     """The ways in which a pause does harm."""
 
     STALE_WRITE = auto()
-    """The call writes because of a read that is out of date."""
     TORN_READ = auto()
-    """The call combines reads from before and after the other call."""
     HALF_WRITTEN = auto()
-    """The other call crashes over data that is only partly written."""
 
 
 class Race(NamedTuple):
@@ -42,207 +46,213 @@ class Race(NamedTuple):
 
     @property
     def identity(self) -> object:
-        """What the repetitions of a race have in common. Of the doubtful races of a pair, one is enough."""
-        return self.is_harmful and (_code_of(self.first), _code_of(self.second))
+        """A value that is equal for all repetitions of this race, so that it is reported once."""
+        if not self.is_harmful:
+            return None  # One warning is enough for a pair of calls.
+        return _code_of(self.first), _code_of(self.second)
 
 
 def race_in(overlap: Overlap, caches: Caches) -> Race | None:
-    """The race that each of the overlapping runs shows, if there is one."""
-    races = [_Analysis(overlap, run, caches).race() for run in overlap.runs]
+    """The race in the first overlapping run, provided that each repetition of that run shows one, too."""
+    races = [_race_of(PausedCall(overlap, run, caches)) for run in overlap.runs]
     return races[0] if all(races) else None
 
 
-class _Analysis:
-    def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
-        self._caches, self._outcome = caches, Outcome(overlap, run, caches)
-        self._overlap, self._run, paused = overlap, run, overlap.paused
-        self._call, self._other = run.calls[paused], run.calls[1 - paused]
-        self._as_first, self._as_second = (
-            [x.calls[paused] for x in overlap.serial[at]] for at in (paused, 1 - paused)
-        )
-        pause = min((sent.number for sent in self._other.requests), default=0)
-        self._before = [sent for sent in self._call.requests if sent.number < pause]
-        self._rest = self._call.requests[len(self._before) :]
-
-    def race(self) -> Race | None:
-        """Look for each pattern, if the outcome is not that of a serial order."""
-        if not (self._before and self._rest) or self._outcome.is_serial():
-            return None
-        if self._stale and (pair := self._stale_write()):
-            is_declared = all(
-                map(self._caches.declare, [*pair[0].keys, *pair[1].keys, *self._outcome.damaged])
-            )
-            if is_declared or (self._is_cache_fill and self._is_surely_cache):
-                return None
-            is_idiom = self._is_cache_fill or self._has_only_come_late
-            is_harmful = (
-                not is_idiom
-                and self._has_damage
-                and (self._must_be_atomic(*pair) or self._loses_write or self._has_crashed(self._call))
-            )
-            return Race(Pattern.STALE_WRITE, *pair, self._outcome.damaged, self._overlap, is_harmful)
-        if self._stale and (self._has_crashed(self._call) or self._has_impossible_result):
-            is_harmful = _is_crash(self._call) or not isinstance(self._call.result, Response)
-            return Race(
-                Pattern.TORN_READ,
-                self._stale[-1],
-                self._rest[-1],
-                self._outcome.damaged,
-                self._overlap,
-                is_harmful,
-            )
-        done, left = ([x for x in part if x.effect is Effect.CHANGE] for part in (self._before, self._rest))
-        if done and left and self._has_crashed(self._other):
-            return Race(Pattern.HALF_WRITTEN, done[-1], left[0], self._outcome.damaged, self._overlap)
+def _race_of(paused: PausedCall) -> Race | None:
+    if not paused.after_pause:
+        return None  # The call has ended before its pause, so nothing has overlapped.
+    if paused.outcome.is_serial():
         return None
+    if race := _stale_write(paused):
+        return None if _concerns_only_caches(paused, race) else race
+    if race := _torn_read(paused):
+        return race
+    return _half_written(paused)
 
-    @cached_property
-    def _stale(self) -> list[Sent]:
-        """The reads whose replies the other call has changed during the pause."""
-        meanwhile = [sent for sent in self._other.requests if sent.number < self._rest[0].number]
-        written = {key for sent in meanwhile if sent.has_written for key in sent.after}
-        differing = differing_reads(self._before, self._as_second[0].requests)
-        return [sent for sent in differing if not written.isdisjoint(sent.keys)]
 
-    def _stale_write(self) -> tuple[Sent, Sent] | None:
-        """A stale read and a write that relies on it, if possible of a key that ends wrong."""
-        stale = {subject_of(sent): sent for sent in self._stale}
-        keys = {key for sent in self._stale for key in sent.keys}
-        writes = [sent for sent in self._rest if sent.is_write and not keys.isdisjoint(sent.keys)]
-        has_lost = writes and all(
-            x.effect is Effect.NO_CHANGE and x.command.endswith(("set", "setnx")) for x in writes
-        )
-        if has_lost and stale.keys() <= set(map(subject_of, self._rest)):
-            return None  # It has lost a conditional write, and has read the winner's value.
-        # A write that changes nothing may have told the call that it came too late.
-        is_blind = is_like(result_of(self._call), list(map(result_of, self._as_first)))
-        pairs = []
-        for sent in self._rest:
-            if sent.command.startswith(_WAITS):
-                break  # The call has waited for news, and so knows of the other.
-            stale.pop(subject_of(sent), None)
-            if sent.effect is Effect.CHANGE or (sent.is_write and is_blind):
-                pairs += [(read, sent) for read in reversed(stale.values())]
+def _stale_write(paused: PausedCall) -> Race | None:
+    """A writes because of a read that is out of date.
 
-        def relevance(pair: tuple[Sent, Sent]) -> tuple[bool, bool]:
-            shared = set(pair[0].keys).intersection(pair[1].keys)
-            return not shared.isdisjoint(self._outcome.damaged), bool(shared)
+    A: GET stock -> 5
+                        B: DECR stock -> 4
+    A: SET stock 4
+    """
+    pairs = list(_writes_after_stale_reads(paused))
+    if not pairs or _has_adopted_winner(paused):
+        return None
+    damaged = paused.outcome.damaged
+    read, write = max(pairs, key=lambda pair: _relevance(*pair, damaged=damaged))
+    is_harmful = not _may_be_intended(paused, read, write)
+    return Race(Pattern.STALE_WRITE, read, write, damaged, paused.overlap, is_harmful)
 
-        return max(pairs, key=relevance, default=None)
 
-    @property
-    def _is_cache_fill(self) -> bool:
-        """Whether both calls have missed a cached value, where a hit would only have saved work."""
-        states = {key: self._outcome.final(self._run, key) for sent in self._stale for key in sent.keys}
-        is_filled = all(
-            state
-            and self._caches.include(key, state)
-            and any(self._outcome.ends_like(runs, key) for runs in self._overlap.serial)
-            for key, state in states.items()
-        )
-        # A lock or an idempotency key looks the same, but refuses the second caller, or guards other writes.
-        is_refused = _answer_of(self._as_first[0]) != _answer_of(self._as_second[0])
-        if is_refused or not (is_filled and all(map(is_miss, self._stale))):
+def _torn_read(paused: PausedCall) -> Race | None:
+    """A combines reads from before and after B, and so crashes or gives a wrong answer.
+
+    A: EXISTS user -> 1
+                        B: DEL user
+    A: GET user -> nil, and then a TypeError
+    """
+    if not paused.stale_reads:
+        return None
+    if paused.crashes_only_here(paused.call):
+        is_harmful = True
+    elif _has_impossible_result(paused):
+        is_harmful = not isinstance(paused.call.result, Response)  # A page may mix old and new parts.
+    else:
+        return None
+    first = paused.stale_reads[-1]
+    second = paused.after_pause[-1]
+    return Race(Pattern.TORN_READ, first, second, paused.outcome.damaged, paused.overlap, is_harmful)
+
+
+def _half_written(paused: PausedCall) -> Race | None:
+    """B crashes over data that A has written only in part.
+
+    A: SET body hello
+                        B: MGET body status -> [hello nil], and then a TypeError
+    A: SET status 200
+    """
+    done = changes_in(paused.before_pause)
+    pending = changes_in(paused.after_pause)
+    if done and pending and paused.crashes_only_here(paused.other):
+        return Race(Pattern.HALF_WRITTEN, done[-1], pending[0], paused.outcome.damaged, paused.overlap)
+    return None
+
+
+def _writes_after_stale_reads(paused: PausedCall) -> Iterator[tuple[Sent, Sent]]:
+    """Yield (read, write) for each write after the pause, and each read that is still stale by then."""
+    stale = {subject_of(read): read for read in paused.stale_reads}
+    # A write that changes nothing tells the call that it came too late. That helps only if the call reacts.
+    ignores_replies = is_like(result_of(paused.call), [result_of(call) for call in paused.when_first])
+    for sent in paused.after_pause:
+        if sent.command in WAITING:
+            return  # The call has waited for news, and so knows of the other.
+        stale.pop(subject_of(sent), None)  # A repeated read is up to date.
+        if sent.effect is Effect.CHANGE or (sent.is_write and ignores_replies):
+            for read in reversed(stale.values()):
+                yield read, sent
+
+
+def _has_adopted_winner(paused: PausedCall) -> bool:
+    """Whether the call has lost a conditional write, such as SET NX, and has then read the winner's value."""
+    writes = writes_to(paused.stale_keys, paused.after_pause)
+    if not writes or changes_in(writes):
+        return False
+    if not _CONDITIONAL_SETS.issuperset(write.command for write in writes):
+        return False
+    repeated = {subject_of(sent) for sent in paused.after_pause}
+    return repeated.issuperset(subject_of(read) for read in paused.stale_reads)
+
+
+def _relevance(read: Sent, write: Sent, *, damaged: Sequence[bytes]) -> int:
+    """Rank a read and a write for the report. The best pair shares a key that ends wrong."""
+    shared_keys = set(read.keys).intersection(write.keys)
+    if shared_keys.intersection(damaged):
+        return 2
+    return 1 if shared_keys else 0
+
+
+def _has_impossible_result(paused: PausedCall) -> bool:
+    """Whether a call that only reads returns a value that it returns in neither serial order."""
+    call = paused.call
+    if any(sent.is_write for each in (call, *paused.when_first) for sent in each.requests):
+        return False
+    if call.error is not None:
+        return False
+    if isinstance(call.result, tuple | Composite):
+        return False  # A collection may mix old and new parts.
+    known_parts: set[Value] = set()
+    for serial_calls in (paused.when_first, paused.when_second):
+        results = tuple(each.result for each in serial_calls)
+        if is_like(call.result, results):
             return False
-        guarded = {key for key in self._outcome.damaged if key not in states}
-        writes = [sent for sent in self._run.requests if sent.is_write and not guarded.isdisjoint(sent.keys)]
-        hit = self._as_second[0]
-        cached = tuple(x.reply for x in hit.requests if x.effect is Effect.READ and states.keys() & x.keys)
-        is_served = bool(_contents_of(cached) & _contents_of(hit.result))
-        counts_hits = any(sent.is_write and guarded.intersection(sent.keys) for sent in hit.requests)
-        if is_served or counts_hits:
-            return all(map(_counts_one, writes))
-        return not guarded and is_like(hit.result, [each.result for each in self._as_first])
-
-    @property
-    def _is_surely_cache(self) -> bool:
-        """Two different values may be two payments as well as two renderings of a page."""
-        return self._call.result == self._other.result or all(
-            self._caches.include(key) for sent in self._stale for key in sent.keys
-        )
-
-    @property
-    def _has_only_come_late(self) -> bool:
-        """Whether the data is right, and the call reports the conflict or has no further effect."""
-        call, is_missing = self._call, _answer_of(self._as_second[0]) == HTTPStatus.NOT_FOUND
-        is_empty = call.result is None or (is_missing and _answer_of(call) != HTTPStatus.OK)
-        is_idle = is_empty and not any(sent.has_written for sent in self._rest)
-        has_noticed = call.error is not None and not call.crash
-        return (is_idle or has_noticed) and any(map(self._outcome.has_data_of, self._overlap.serial))
-
-    @property
-    def _has_damage(self) -> bool:
-        """Whether a write is lost, or a result or a key is wrong by itself, and not only in combination."""
-        serial, read = self._overlap.serial, {key for sent in self._stale for key in sent.keys}
-        for key in self._outcome.damaged:
-            state = self._outcome.final(self._run, key)
-            is_overwritten = key in read and any(
-                x.effect is Effect.CHANGE and key in x.keys for x in self._rest
-            )
-            if (is_overwritten and state) or not any(self._outcome.ends_like(runs, key) for runs in serial):
-                return True
-        fits = self._outcome.has_results_of, self._outcome.has_random_keys_of
-        return not all(any(map(each, serial)) for each in fits)
-
-    def _must_be_atomic(self, read: Sent, write: Sent) -> bool:
-        """Whether code races with itself, or despite WATCH. Different operations may be meant to overlap."""
-        other = 1 - self._overlap.paused
-        theirs = set(
-            map(_code_of, (*self._other.requests, *self._overlap.serial[other][0].calls[other].requests))
-        )
-        earlier = [x for x in self._before if x.connection == write.connection and x.number < read.number]
-        guards = [x.command for x in earlier if x.command in ("watch", "unwatch", "exec")]
-        return {_code_of(read), _code_of(write)} <= theirs or guards[-1:] == ["watch"]
-
-    @property
-    def _loses_write(self) -> bool:
-        """Whether a key that the call has read and written ends as if the other call had never changed it."""
-        read = {key for sent in self._stale for key in sent.keys}
-        written = {key for sent in self._rest if sent.effect is Effect.CHANGE for key in sent.keys}
-        return any(
-            is_like(
-                content_of(self._outcome.final(self._run, key)),
-                [content_of(x.after.get(key)) for x in self._as_first],
-            )
-            for key in (read & written).intersection(self._outcome.damaged)
-        )
-
-    def _has_crashed(self, call: Call) -> bool:
-        serial = [each for runs in self._overlap.serial for run in runs for each in run.calls]
-        return _is_crash(call) and not any(map(_is_crash, serial))
-
-    @property
-    def _has_impossible_result(self) -> bool:
-        """Whether a call that only reads returns a wrong answer. A collection may mix old and new parts."""
-        call, serial = self._call, (self._as_first, self._as_second)
-        writes = any(sent.is_write for each in (call, *self._as_first) for sent in each.requests)
-        if writes or call.error or isinstance(call.result, tuple | Composite):
-            return False
-        known = set(leaves_of(tuple(each.result for calls in serial for each in calls)))
-        repeated = [set(leaves_of(run.calls[self._overlap.paused].result)) for run in self._overlap.runs]
-        is_usual = any(is_like(call.result, [each.result for each in calls]) for calls in serial)
-        return not is_usual and bool(set.intersection(*repeated) - known)
+        known_parts.update(leaves_of(results))
+    new_parts = set(leaves_of(call.result)) - known_parts
+    for run in paused.overlap.runs:  # A part that is not in each repetition is merely random.
+        new_parts.intersection_update(leaves_of(run.calls[paused.overlap.paused].result))
+    return bool(new_parts)
 
 
-def _answer_of(call: Call) -> Value:
-    """The part of an outcome that says yes or no."""
-    if isinstance(outcome := result_of(call), Response):
-        return outcome.status
-    return outcome if call.error or outcome is None or type(outcome) is bool else "a value"
+def _concerns_only_caches(paused: PausedCall, race: Race) -> bool:
+    """Whether a stale write is not even worth a warning."""
+    keys = [*race.first.keys, *race.second.keys, *race.damaged]
+    return all(paused.caches.is_declared(key) for key in keys) or is_surely_cache_fill(paused)
+
+
+def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
+    """Whether a stale write is only a warning."""
+    if looks_like_cache_fill(paused):
+        return True
+    if _has_only_come_late(paused):
+        return True
+    if not _has_damage(paused):
+        return True
+    # Different operations may be meant to overlap, as a cancellation may come too late for a running job.
+    return not (
+        _races_with_itself(paused, read, write)
+        or _relies_on_watch(paused, read, write)
+        or _undoes_other_write(paused)
+        or paused.crashes_only_here(paused.call)
+    )
+
+
+def _has_only_come_late(paused: PausedCall) -> bool:
+    """Whether the data is right, and the call reports the conflict or has no further effect."""
+    call = paused.call
+    if not paused.outcome.has_serial_data():
+        return False
+    if call.error is not None and call.crash is None:
+        return True
+    if changes_in(paused.after_pause):
+        return False
+    if call.result is None:
+        return True
+    # A second delete may answer 204 or redirect, in place of 404. With 200, it may hand something out.
+    return answer_of(paused.when_second[0]) == HTTPStatus.NOT_FOUND and answer_of(call) != HTTPStatus.OK
+
+
+def _has_damage(paused: PausedCall) -> bool:
+    """Whether a write is lost, or a result or a key is wrong by itself, and not only in combination."""
+    outcome = paused.outcome
+    if any(outcome.final_state(key) is not None for key in _overwritten_keys(paused)):
+        return True
+    if not all(outcome.has_serial_value(key) for key in outcome.damaged):
+        return True
+    return not (outcome.has_serial_results() and outcome.has_serial_key_count())
+
+
+def _races_with_itself(paused: PausedCall, read: Sent, write: Sent) -> bool:
+    """Whether the other call runs the same lines, for both the read and the write."""
+    other_requests = (*paused.other.requests, *paused.other_when_first.requests)
+    other_code = {_code_of(sent) for sent in other_requests}
+    return _code_of(read) in other_code and _code_of(write) in other_code
+
+
+def _relies_on_watch(paused: PausedCall, read: Sent, write: Sent) -> bool:
+    """Whether the connection of the write was watching keys during the read, and so both should be atomic."""
+    is_watching = False
+    for sent in paused.before_pause[: paused.before_pause.index(read)]:
+        if sent.connection == write.connection and sent.command in ("watch", "unwatch", "exec"):
+            is_watching = sent.command == "watch"
+    return is_watching
+
+
+def _undoes_other_write(paused: PausedCall) -> bool:
+    """Whether an overwritten key ends as if the other call had never changed it."""
+    for key in _overwritten_keys(paused):
+        states_without_other = [call.after.get(key) for call in paused.when_first]
+        if is_state_like(paused.outcome.final_state(key), states_without_other):
+            return True
+    return False
+
+
+def _overwritten_keys(paused: PausedCall) -> set[bytes]:
+    """The damaged keys that the call has changed after reading a stale value of them."""
+    changed_keys = keys_of(changes_in(paused.after_pause))
+    return paused.stale_keys & changed_keys & set(paused.outcome.damaged)
 
 
 def _code_of(sent: Sent) -> object:
-    """The innermost line alone may be that of a thin wrapper around the command."""
+    """Identify the code that has sent a request. It takes two lines, as the last may be a thin wrapper."""
     return sent.command, *sent.caller.path[-2:], *sent.caller.in_packages
-
-
-def _contents_of(value: Value) -> set[Value]:
-    return {leaf for leaf in leaves_of(value) if leaf and leaf is not True}
-
-
-def _counts_one(sent: Sent) -> bool:
-    return sent.command == "incr" or (sent.command.endswith("incrby") and sent.words[0][-1] == b"1")
-
-
-def _is_crash(call: Call) -> bool:
-    return call.crash is not None or (isinstance(call.result, Response) and call.result.is_crash)

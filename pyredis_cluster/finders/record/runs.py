@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import cached_property
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import shape_of
 from pyredis_cluster.finders.callers import UNKNOWN, Caller
+from pyredis_cluster.finders.command_sets import SUBSCRIBES
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.points import Moment, Obstacle, Point
 from pyredis_cluster.finders.project import Place, Role
@@ -70,6 +71,16 @@ class Sent:
         return self.moment.command
 
     @property
+    def commands(self) -> set[str]:
+        """The first word of the request in lower case, or for EXEC that of each in its transaction."""
+        return {words[0].lower().decode(errors="replace") for words in self.words}
+
+    @property
+    def arguments(self) -> Words:
+        """The recorded words after the first."""
+        return self.words[0][1:]
+
+    @property
     def shape(self) -> tuple[str, ...]:
         """The command, and the pattern of its first key, such as `cart:*`."""
         return self.command, *map(shape_of, self.keys[:1])
@@ -82,13 +93,39 @@ class Sent:
     @property
     def overwrites(self) -> bool:
         """Whether it has replaced a string, which removes any TTL, without an explicit PERSIST."""
-        names = {words[0].lower() for words in self.words}
-        return self.has_written and bool(names & {b"set", b"mset", b"getset"}) and b"persist" not in names
+        if not self.has_written or "persist" in self.commands:
+            return False
+        return bool(self.commands & {"set", "mset", "getset"})
 
     def is_at(self, point: Point) -> bool:
         """Whether this is the request that gets the fault of a point."""
         is_named = (point.exact or point.at) in (self.moment, self.exact)
         return is_named and (point.fault in self.faults or point.fault.has(Trait.OF_CALL))
+
+
+def keys_of(requests: Iterable[Sent]) -> set[bytes]:
+    """The keys that these requests name."""
+    return {key for sent in requests for key in sent.keys}
+
+
+def keys_written_by(requests: Iterable[Sent]) -> set[bytes]:
+    """The keys of the requests that have changed data, including the undeclared keys of scripts."""
+    return {key for sent in requests if sent.has_written for key in sent.after}
+
+
+def reads_in(requests: Iterable[Sent]) -> list[Sent]:
+    """The commands that have only read data."""
+    return [sent for sent in requests if sent.effect is Effect.READ]
+
+
+def changes_in(requests: Iterable[Sent]) -> list[Sent]:
+    """The commands that have changed data."""
+    return [sent for sent in requests if sent.effect is Effect.CHANGE]
+
+
+def writes_to(keys: set[bytes], requests: Iterable[Sent]) -> list[Sent]:
+    """The commands that have changed one of these keys, or have tried to."""
+    return [sent for sent in requests if sent.is_write and keys.intersection(sent.keys)]
 
 
 @dataclass(frozen=True, eq=False)
@@ -128,6 +165,13 @@ class Call:
         """Whether it has returned or raised."""
         return self.ended < math.inf
 
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether it was cancelled, or was still running at the end of the test."""
+        if self.error is not None:
+            return "CancelledError" in self.error.classes
+        return not self.has_ended
+
     @cached_property
     def before(self) -> States:
         """The state of each key before the first request that used it."""
@@ -142,6 +186,11 @@ class Call:
     def crash(self) -> Failure | None:
         """The error of the call or its view, if that is a slip such as TypeError."""
         return next((each for each in (self.error, self.view_error) if each and each.slip), None)
+
+    @property
+    def has_crashed(self) -> bool:
+        """Whether it has a `crash`, or a framework's response shows one."""
+        return self.crash is not None or (isinstance(self.result, Response) and self.result.is_crash)
 
     @property
     def returns_error(self) -> bool:
@@ -165,9 +214,13 @@ class Break(NamedTuple):
     def may_yet_be_raised(self) -> bool:
         """Whether the time limit has ended the test's own call, which had sent nothing since the error."""
         call = self.call
+        last_operation = max(call.operations, key=lambda operation: operation.began, default=call)
+        if last_operation.error is None:
+            return False
+        if call.error is not None:
+            return call.error.is_endless
         # If the time limit interrupts the trace function, the end of the call is not recorded.
-        is_cut_off = call.error.is_endless if call.error else not (call.has_ended or call.is_root)
-        return is_cut_off and max(call.operations, key=lambda x: x.began, default=call).error is not None
+        return not call.has_ended and not call.is_root
 
 
 class Listener(NamedTuple):
@@ -179,7 +232,7 @@ class Listener(NamedTuple):
     @property
     def is_subscriber(self) -> bool:
         """Whether it waited for messages, and not for an element."""
-        return self.request[0].lower().endswith(b"subscribe")
+        return self.request[0].lower().decode(errors="replace") in SUBSCRIBES
 
 
 class Injection(NamedTuple):
@@ -219,6 +272,11 @@ class Overlap(NamedTuple):
     shares_state: bool = False
     """Whether both calls get the same object and change its attributes. It may not be meant for sharing."""
 
+    @property
+    def other(self) -> int:
+        """The number of the call that is not paused. The two calls are 0 and 1."""
+        return 1 - self.paused
+
 
 @dataclass(frozen=True, eq=False)
 class Run:
@@ -248,6 +306,11 @@ class Run:
         """All requests, as if they were one call."""
         return Call(self.requests)
 
+    @cached_property
+    def writes(self) -> Call:
+        """All requests that have changed data, as if they were one call."""
+        return Call(tuple(sent for sent in self.requests if sent.has_written))
+
     @property
     def has_large_values(self) -> bool:
         """Whether it has used a key of a megabyte."""
@@ -259,18 +322,28 @@ class Run:
         """The request that a point names."""
         return next((sent for sent in self.requests if sent.is_at(point)), None)
 
-    def call_of(self, sent: Sent) -> Call | None:
+    def call_of(self, sent: Sent | None) -> Call | None:
         """The call that has sent a request, if that is known."""
-        return self._senders.get(sent, (None, None))[0]
+        return self._call_by_request.get(sent)
 
     def operation_of(self, sent: Sent) -> Call | None:
         """The operation that has sent a request, if that is known."""
-        return self._senders.get(sent, (None, None))[1]
+        return self._operation_by_request.get(sent)
 
     @cached_property
-    def _senders(self) -> dict[Sent, tuple[Call, Call]]:
-        pairs = [(call, operation) for call in self.calls for operation in (call, *call.operations)]
-        return {sent: pair for pair in pairs for sent in pair[1].requests}
+    def _call_by_request(self) -> dict[Sent | None, Call]:
+        return {sent: call for call, _, sent in self._sent_requests()}
+
+    @cached_property
+    def _operation_by_request(self) -> dict[Sent, Call]:
+        return {sent: operation for _, operation, sent in self._sent_requests()}
+
+    def _sent_requests(self) -> Iterator[tuple[Call, Call, Sent]]:
+        """Yield (call, operation, request). A call comes first, as the default operation of its requests."""
+        for call in self.calls:
+            for operation in (call, *call.operations):
+                for sent in operation.requests:
+                    yield call, operation, sent
 
     def failed_with(self, error: BaseException, allowed: AllowedErrors) -> Run:
         """This run with the exception that has ended it, which `allowed` may accept."""
@@ -278,7 +351,7 @@ class Run:
             return self  # The time limit has ended the fault, which has caused this exception.
         failure = Failure.of(error)
         if isinstance(allowed, bool):
-            return replace(
-                self, failure=failure, is_allowed=allowed and failure.verdict is Verdict.CLIENT_ERROR
-            )
-        return replace(self, failure=failure, is_allowed=isinstance(error, allowed))
+            is_allowed = allowed and failure.verdict is Verdict.CLIENT_ERROR
+        else:
+            is_allowed = isinstance(error, allowed)
+        return replace(self, failure=failure, is_allowed=is_allowed)

@@ -5,30 +5,41 @@ from __future__ import annotations
 from typing import Final
 
 from pyredis_cluster.finders.baseline import Baseline
+from pyredis_cluster.finders.command_sets import FLUSHES
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.rules import atomicity, handlers, recovery
+from pyredis_cluster.finders.judge.rules import handlers, recovery, ttls
 from pyredis_cluster.finders.judge.rules.rule import Match, Rule
 from pyredis_cluster.finders.plan.steps import Step
+from pyredis_cluster.finders.record.runs import keys_of
 
 _MOST_REQUESTS: Final = 300
 
 
 def entry_of(step: Step, rule: Rule, match: Match) -> str:
     """The line of a baseline for a finding."""
-    return f"{rule.name} {match.place.function if match.place else step.function}"
+    function = match.place.function if match.place else step.function
+    return f"{rule.name} {function}"
 
 
 def is_listed(baseline: Baseline, step: Step, evidence: Evidence, rule: Rule, match: Match) -> bool:
     """Whether the baseline has a finding, under its present name or an earlier one."""
-    sent, raised_at = step.subject, evidence.failure.place if evidence.failure else None
-    functions = [place.function for place in (match.place, match.call_site) if place] or [step.function]
-    former = [*functions, step.function, *([raised_at.function] if raised_at else [])]
-    entries = [f"{rule.name} {function}" for function in functions]
-    entries += [f"{name} {function}" for name in rule.formerly for function in former]
-    return any(map(baseline.has, [*entries, old_entry(step)])) or baseline.had(
-        step.point.fault.kind, sent.command.upper(), [sent.caller.wrapper]
-    )
+    if any(baseline.has(entry) for entry in _possible_entries(step, evidence, rule, match)):
+        return True
+    request = step.subject
+    return baseline.had(step.point.fault.kind, request.command.upper(), [request.caller.wrapper])
+
+
+def _possible_entries(step: Step, evidence: Evidence, rule: Rule, match: Match) -> list[str]:
+    """The lines with which this version or an earlier one may have listed a finding."""
+    functions = [place.function for place in (match.place, match.call_site) if place]
+    entries = [f"{rule.name} {function}" for function in functions or [step.function]]
+    former_functions = [*functions, step.function]
+    if evidence.failure and evidence.failure.place:
+        former_functions.append(evidence.failure.place.function)
+    for name in rule.formerly:
+        entries += [f"{name} {function}" for function in former_functions]
+    return [*entries, old_entry(step)]
 
 
 def is_excused(baseline: Baseline, rule: Rule, evidence: Evidence) -> bool:
@@ -42,21 +53,28 @@ def old_entry(step: Step) -> str:
 
 
 def _was_findable(rule: Rule, evidence: Evidence) -> bool:
-    run, failure = evidence.run, evidence.failure
-    if (
-        evidence.fault.has(Trait.SLOW)
-        or evidence.fault.has(Trait.OF_SEARCH)
-        or evidence.hit.number > _MOST_REQUESTS
-    ):
+    """Whether the version that wrote baselines in the first format would have made this finding."""
+    fault = evidence.fault
+    if fault.has(Trait.SLOW) or fault.has(Trait.OF_SEARCH) or evidence.hit.number > _MOST_REQUESTS:
         return False  # It tried few or none of these.
-    if rule in (atomicity.lost_ttl, atomicity.stuck_lock):  # It saw only declared keys, at the end.
-        left = {key for sent in run.requests for key in sent.keys if run.whole.after.get(key)}
-        is_flushed = any(sent.command.startswith("flush") for sent in run.requests[evidence.hit.number :])
-        return not is_flushed and all(key in left for key, state in evidence.call.after.items() if state)
+    if rule in (ttls.lost_ttl, ttls.stuck_lock):
+        return _leaves_keys_until_end(evidence)
+    failure = evidence.failure
     if failure is None:
         return rule not in (handlers.wrong_except, handlers.broken_handler)
     if rule is recovery.no_recovery:
         return failure.is_of_connection
-    has_expired = bool(run.injection.expired) or evidence.fault is Fault.EXPIRY
-    is_excused = has_expired and not (failure.slip or failure.last_error)
-    return not (run.breaks or failure.is_of_connection or is_excused)  # An error may have been logged.
+    if evidence.run.breaks or failure.is_of_connection:
+        return False  # It accepted a connection error that was raised or logged.
+    if fault is Fault.EXPIRY or evidence.run.injection.expired:
+        return bool(failure.slip or failure.last_error)  # After an expiry, it reported only crashes.
+    return True
+
+
+def _leaves_keys_until_end(evidence: Evidence) -> bool:
+    """Whether the call's keys are named in requests and outlast the test. The old version saw no others."""
+    run = evidence.run
+    if any(sent.command in FLUSHES for sent in run.requests[evidence.hit.number :]):
+        return False
+    final_keys = {key for key in keys_of(run.requests) if run.whole.after.get(key)}
+    return all(key in final_keys for key, state in evidence.call.after.items() if state)

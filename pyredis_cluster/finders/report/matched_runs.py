@@ -1,6 +1,8 @@
-"""Turns the verdicts on a run into a case of the report."""
+"""Turns the matches of a run into the texts and flags that the report needs."""
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import request_text, word_text
 from pyredis_cluster.finders.baseline import Baseline
@@ -20,62 +22,108 @@ from pyredis_cluster.finders.report.texts import RESENT, condition_of, quoted, s
 from pyredis_cluster.finders.report.timeline import short_story
 
 
-def matched_run_of(
-    step: Step,
-    evidence: Evidence,
-    matches: list[tuple[Rule, Match]],
-    baseline: Baseline,
-    comments: IgnoreComments,
-    *,
-    is_strict: bool,
-) -> MatchedRun:
-    """Describe the most serious match that is new to the user. If the search `is_strict`, warnings fail."""
+class _Standing(NamedTuple):
+    """A match, and whether the user has accepted it with a comment or in the baseline."""
 
-    def standing(found: tuple[Rule, Match]) -> tuple[bool, bool, bool]:
-        rule, match = found
-        lines = [x.line for x in (match.place, match.call_site, match.later_site) if x] or [step.site]
-        is_ignored = comments.ignore(rule.name, lines)
-        is_error = rule.level is Level.ERROR and match.is_proven
-        return is_ignored, known.is_listed(baseline, step, evidence, rule, match), not is_error
+    rule: Rule
+    match: Match
+    is_ignored: bool
+    is_listed: bool
 
-    matches = sorted(matches, key=standing)
-    (rule, match), run = matches[0], evidence.run
-    place, failure = match.place or Place(step.site, step.function), match.failure or run.failure
-    (is_ignored, is_listed, _), is_excused = standing(matches[0]), known.is_excused(baseline, rule, evidence)
-    level = Level.WARNING if (is_excused or not match.is_proven) and rule.level is Level.ERROR else rule.level
-    fails = level is Level.ERROR or (is_strict and level is Level.WARNING and not is_excused)
-    is_general = rule.is_general or level is Level.DISMISSED
-    condition = condition_of(run, with_line=place.line != evidence.hit.caller.line)
-    return MatchedRun(
-        group=f"{rule.name} {match.cause or place.function * (not is_general)}",
-        is_ignored=is_ignored,
-        is_known=is_listed and level is not Level.DISMISSED,
-        needs_proof=fails and not (is_listed or is_ignored) and step.needs_run,
-        rule=rule.name,
-        level=level.value,
-        fails=fails,
-        outcome=rule.outcome or _outcome_of(evidence),
-        site=place.line,
-        call_site=(match.call_site or place).line,
-        exception=quoted(run, failure.headline) if failure and (failure.kind or failure.last_error) else "",
-        function=place.function.partition("::")[2],
-        entries=[known.entry_of(step, *found) for found in matches],
-        superseded=known.old_entry(step),
-        test=step.test.name,
-        point=str(step.point.with_exact_name()),
-        condition=condition + RESENT * bool(evidence.client_repeats),
-        text=quoted(run, failure.text) if failure is not None else "",
-        line=failure.line if failure is not None else "",
-        seen=quoted(run, match.template.format(*map(_fact_text, match.facts))).splitlines(),
-        story=short_story(run.injection.events),
-        advice=match.advice or rule.advice,
-        effort=[
-            list(Fault).index(step.point.fault),
-            run.injection.when is not When.BEFORE,
-            len(run.requests),
-        ],
-        shows_in_test=failure is not None and rule.shows_in_test,
-    )
+    @property
+    def rank(self) -> tuple[bool, bool, bool]:
+        """A sort key that puts new matches before accepted ones, and then errors before warnings."""
+        return self.is_ignored, self.is_listed, self.rule.level_of(self.match) is not Level.ERROR
+
+
+class Describer:
+    """Describes the runs of one search, given the findings that the user has accepted."""
+
+    def __init__(self, baseline: Baseline, comments: IgnoreComments, *, fails_on_warnings: bool) -> None:
+        self._baseline = baseline
+        self._comments = comments
+        self._fails_on_warnings = fails_on_warnings
+
+    def describe(self, step: Step, evidence: Evidence, matches: list[tuple[Rule, Match]]) -> MatchedRun:
+        """Describe a run by its most serious match that is new to the user."""
+        standings = [self._standing_of(step, evidence, rule, match) for rule, match in matches]
+        standings.sort(key=lambda standing: standing.rank)
+        rule, match, is_ignored, is_listed = standings[0]
+        level, fails = self._severity_of(evidence, rule, match)
+        run = evidence.run
+        place = match.place or Place(step.site, step.function)
+        failure = match.failure or run.failure
+        return MatchedRun(
+            group=f"{rule.name} {_cause_of(rule, match, place)}",
+            is_ignored=is_ignored,
+            is_known=is_listed and level is not Level.DISMISSED,
+            needs_proof=fails and step.needs_run and not (is_listed or is_ignored),
+            rule=rule.name,
+            level=level.value,
+            fails=fails,
+            outcome=rule.outcome or _outcome_of(evidence),
+            site=place.line,
+            call_site=(match.call_site or place).line,
+            exception=quoted(run, _exception_of(failure)),
+            function=place.function.partition("::")[2],
+            entries=[known.entry_of(step, standing.rule, standing.match) for standing in standings],
+            superseded=known.old_entry(step),
+            test=step.test.name,
+            point=str(step.point.with_exact_name()),
+            condition=_condition_of(evidence, place),
+            text=quoted(run, failure.text) if failure is not None else "",
+            line=failure.line if failure is not None else "",
+            seen=quoted(run, match.template.format(*map(_fact_text, match.facts))).splitlines(),
+            story=short_story(run.injection.events),
+            advice=match.advice or rule.advice,
+            effort=_effort_of(evidence),
+            shows_in_test=failure is not None and rule.shows_in_test,
+        )
+
+    def _standing_of(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _Standing:
+        lines = [place.line for place in (match.place, match.call_site, match.later_site) if place]
+        is_ignored = self._comments.ignore(rule.name, lines or [step.site])
+        is_listed = known.is_listed(self._baseline, step, evidence, rule, match)
+        return _Standing(rule, match, is_ignored, is_listed)
+
+    def _severity_of(self, evidence: Evidence, rule: Rule, match: Match) -> tuple[Level, bool]:
+        """The level of a match, and whether it fails the search."""
+        level = rule.level_of(match)
+        if level is Level.DISMISSED:
+            return level, False
+        if known.is_excused(self._baseline, rule, evidence):
+            return Level.WARNING, False
+        return level, level is Level.ERROR or self._fails_on_warnings
+
+
+def _cause_of(rule: Rule, match: Match, place: Place) -> str:
+    """The text by which the matches of one rule are grouped into findings."""
+    if match.cause:
+        return match.cause
+    if rule.is_general or rule.level is Level.DISMISSED:
+        return ""
+    return place.function
+
+
+def _exception_of(failure: Failure | None) -> str:
+    """The exception in one line; empty if there is none, as for a mere exit code."""
+    if failure is not None and (failure.kind or failure.last_error):
+        return failure.headline
+    return ""
+
+
+def _condition_of(evidence: Evidence, place: Place) -> str:
+    """The fault in words. It names the line of the request, unless that is the blamed `place`."""
+    condition = condition_of(evidence.run, with_line=place.line != evidence.hit.caller.line)
+    if evidence.client_repeats:
+        return condition + RESENT
+    return condition
+
+
+def _effort_of(evidence: Evidence) -> list[int]:
+    """A sort key that prefers simple faults, then those before a request, and then short runs."""
+    run = evidence.run
+    return [list(Fault).index(evidence.fault), run.injection.when is not When.BEFORE, len(run.requests)]
 
 
 def _fact_text(fact: object) -> str:
@@ -88,16 +136,17 @@ def _fact_text(fact: object) -> str:
             return f"`{request_text(list(fact.request))}`"
         case Failure():
             return fact.headline
+        case bytes():
+            return word_text(fact)
         case _:
-            return word_text(fact) if isinstance(fact, bytes) else str(fact)
+            return str(fact)
 
 
 def _outcome_of(evidence: Evidence) -> str:
-    failure = evidence.run.failure
+    """The JSON report's `outcome`, for a rule that does not determine it."""
     if not evidence.ends_with(Verdict.WRONG_RESULT) and evidence.changes_again(evidence.client_repeats):
         return "applied_twice"
-    return (
-        "error"
-        if failure is None or failure.verdict is Verdict.CLIENT_ERROR
-        else failure.verdict.name.lower()
-    )
+    failure = evidence.run.failure
+    if failure is None or failure.verdict is Verdict.CLIENT_ERROR:
+        return "error"
+    return failure.verdict.name.lower()

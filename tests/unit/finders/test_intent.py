@@ -6,9 +6,6 @@ import shlex
 
 import pytest
 
-from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
-
 pytest_plugins = "pytester"
 
 pytestmark = pytest.mark.slow
@@ -110,12 +107,3 @@ def test_the_replay_keeps_the_configuration(search):
         "pytest test_shop.py::test_it --redis-find-bugs -W error -p pyredis_cluster.testing.plugin"
         " -o redis_server_env=MY_URL --rootdir . --redis-fault-at=app_crash:expire:1"
     )
-
-
-@pytest.mark.parametrize(("second", "blamed"), [(("lib:6", "add"), "lib:5"), (("lib:9", "touch"), "app:1")])
-def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second, blamed):
-    callers = [
-        Caller(path=[("app:1", "view")], in_packages=[("lib:1", "wrap"), x])
-        for x in (("lib:5", "add"), second)
-    ]
-    assert (line_to_change(*callers).line, call_site_of(*callers).line) == (blamed, "app:1")

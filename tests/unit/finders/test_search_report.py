@@ -8,7 +8,6 @@ import sys
 import pytest
 
 from pyredis_cluster.cli.run import runner
-from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.time_budget import OUT_OF_TIME
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT
@@ -67,21 +66,6 @@ def test_forms_of_comments(tmp_path, source):
 )
 def test_a_comment_does_not_cover_other_code(tmp_path, source):
     assert not is_ignored(tmp_path, source)
-
-
-@pytest.mark.parametrize("text", ["'a:*'", "b:*,a:*", "b:* a:*", "a:*, b", '["b:*", "a:*"]', "[a,b]:*"])
-def test_forms_of_cache_patterns(text):
-    caches = Caches([text])
-    assert caches.declare(b"a:1")
-    assert caches.declare(b":1:a:1")
-    assert not caches.declare(b"user:1:a:1")
-
-
-@pytest.mark.parametrize(("text", "key"), [("top a:*", b"top a:1"), ("t:*,*", b"t:1,2"), ("x y", b"x y")])
-def test_a_cache_pattern_may_contain_separators(text, key):
-    caches = Caches([text])
-    assert caches.patterns_matching([key]) == set(caches.patterns)
-    assert not caches.declare(b"a:1")
 
 
 @pytest.fixture

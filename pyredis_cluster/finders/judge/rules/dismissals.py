@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from pyredis_cluster.finders.faults import Fault, Trait
-from pyredis_cluster.finders.judge.evidence import Evidence, lasting_writes
+from pyredis_cluster.finders.judge.connection_errors import is_test_told, swallowed_errors
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, rule
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.failures import Verdict
+from pyredis_cluster.finders.record.runs import (
+    Sent,
+)
 
 
 @rule(Level.DISMISSED, "an option allows the error")
@@ -18,26 +23,28 @@ def allowed(evidence: Evidence) -> bool:
 @rule(Level.DISMISSED, "the caller was told of the connection error")
 def error_reported(evidence: Evidence) -> bool:
     """The call raises an exception, or returns something else than usual, such as False or an HTTP error."""
-    return evidence.failure is not None and evidence.is_told
+    return evidence.failure is not None and is_test_told(evidence)
 
 
 @rule(Level.DISMISSED, "a listener missed a message while it reconnected")
 def slow_listener(evidence: Evidence) -> bool:
     """A listener reconnects, but too late for the test. Redis does not keep published messages."""
-    is_lossy = bool(evidence.absent) or any(each.is_subscriber for each in evidence.run.injection.listeners)
-    return (
-        is_lossy and evidence.ends_with(Verdict.WRONG_RESULT, Verdict.NO_END) and not _has_slipped(evidence)
-    )
+    if not evidence.ends_with(Verdict.WRONG_RESULT, Verdict.NO_END) or _has_application_crashed(evidence):
+        return False
+    # A consumer that is back in time misses nothing, because its queue keeps the elements.
+    return any(listener.is_subscriber or listener.is_absent for listener in evidence.run.injection.listeners)
 
 
 @rule(Level.DISMISSED, "the application did without its cache")
 def degraded(evidence: Evidence) -> bool:
     """A call handles a connection error, and loses no data except cached values."""
-    calls = [call for each in evidence.swallowed for call in (each.call, evidence.twin_of(each.call)) if call]
-    # After a lost reply, the call may have stored everything without knowing it.
-    is_stored = evidence.fault.has(Trait.UNANSWERED) and evidence.hit.has_written and not evidence.is_resent
-    is_harmless = is_stored or not any(lasting_writes(call, evidence.caches) for call in calls)
-    return bool(calls) and is_harmless and evidence.ends_with(Verdict.WRONG_RESULT)
+    calls = [broken.call for broken in swallowed_errors(evidence)]
+    if not calls or not evidence.ends_with(Verdict.WRONG_RESULT):
+        return False
+    if evidence.has_unanswered_write and not evidence.is_resent:
+        return True  # The call has stored everything without knowing it.
+    twins = [twin for twin in map(evidence.twin_of, calls) if twin is not None]
+    return not any(lasting_writes(call, evidence.caches) for call in calls + twins)
 
 
 @rule(Level.DISMISSED, "a key that the test needs has expired")
@@ -46,39 +53,45 @@ def key_expired(evidence: Evidence) -> bool:
 
     A failure after a lock has expired during a failover is still reported.
     """
-    run, failure = evidence.run, evidence.failure
-    if failure is None or failure.verdict is Verdict.EXIT_CODE or _has_slipped(evidence):
+    if evidence.failure is None or _has_application_crashed(evidence):
         return False
-    later = evidence.later
-    lists_keys = any(sent.command in ("keys", "scan", "dbsize") for sent in later)
-    is_missed = any(lists_keys or key in sent.before for key in run.injection.expired for sent in later)
-    is_excused = is_missed and not evidence.has_lock_expired and failure.verdict is not Verdict.CLIENT_ERROR
-    return evidence.fault is Fault.EXPIRY or is_excused
+    if evidence.ends_with(Verdict.EXIT_CODE):
+        return False  # An exit code cannot rule out a crash.
+    if evidence.fault is Fault.EXPIRY:
+        return True
+    if evidence.has_lock_expired or evidence.ends_with(Verdict.CLIENT_ERROR):
+        return False
+    return any(_would_see(sent, key) for key in evidence.run.injection.expired for sent in evidence.later)
+
+
+def _would_see(sent: Sent, key: bytes) -> bool:
+    """Whether a request uses a key, or lists or counts all keys."""
+    return key in sent.before or sent.command in ("keys", "scan", "dbsize")
 
 
 @rule(Level.DISMISSED, "the test fails only because of a delay")
 def delay(evidence: Evidence) -> bool:
     """An assertion fails after a slow fault that the client has survived, or before the client gives up."""
-    operation = evidence.operation
-    is_abandoned = operation is not None and (
-        not operation.has_ended
-        or (operation.error is not None and "CancelledError" in operation.error.classes)
-    )
-    has_waited = evidence.run.injection.was_only_slow or evidence.is_resent or is_abandoned
-    is_retrying = any(not each.call.has_ended for each in evidence.run.breaks)
-    has_timed_out = evidence.fault is Fault.RACE and bool(evidence.run.breaks)
-    is_slow = (
-        is_retrying
-        or has_timed_out
-        or (evidence.fault.has(Trait.SLOW) and evidence.fault is not Fault.RACE and has_waited)
-    )
-    return is_slow and evidence.ends_with(Verdict.WRONG_RESULT) and not _has_slipped(evidence)
+    if not evidence.ends_with(Verdict.WRONG_RESULT) or _has_application_crashed(evidence):
+        return False
+    breaks = evidence.run.breaks
+    if any(not broken.call.has_ended for broken in breaks):
+        return True  # The application was still retrying.
+    if evidence.fault is Fault.RACE:
+        return bool(breaks)  # The held request has timed out. Otherwise, its new order is the cause.
+    if not evidence.fault.has(Trait.SLOW):
+        return False
+    if evidence.run.injection.was_only_slow or evidence.is_resent:
+        return True
+    return evidence.operation is not None and evidence.operation.is_abandoned
 
 
-def _has_slipped(evidence: Evidence) -> bool:
-    """Whether the application has crashed with an error such as TypeError. A test's own does not count."""
-    slip = evidence.failure and evidence.failure.slip
+def _has_application_crashed(evidence: Evidence) -> bool:
+    """Whether an error such as TypeError in the application has failed the test. Its own do not count."""
+    assert evidence.failure is not None
+    slip = evidence.failure.slip
     calls = [call for call in evidence.run.calls if call.role is not Role.CLIENT]
+    if not calls:
+        return slip is not None  # The test uses the client itself, and so is the application.
     # A framework turns the error into a response, so the test fails in another way.
-    crashes = [each for each in calls if each.crash and (each.crash.slip == slip or each.returns_error)]
-    return bool(crashes if calls else slip)
+    return any(call.crash.slip == slip or call.returns_error for call in calls if call.crash)

@@ -4,79 +4,119 @@ from __future__ import annotations
 
 from collections import Counter
 
+from pyredis_cluster.finders.command_sets import (
+    PRODUCING,
+    PUBLISHES,
+)
 from pyredis_cluster.finders.faults import BROKEN, IDEMPOTENT, Trait
-from pyredis_cluster.finders.judge.advice import POPPED, has_lost_element
-from pyredis_cluster.finders.judge.evidence import Evidence, lasting_writes
+from pyredis_cluster.finders.judge.advice import POPPED
+from pyredis_cluster.finders.judge.connection_errors import swallowed_errors
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import Call, Sent
+from pyredis_cluster.finders.record.runs import (
+    Break,
+    Call,
+    Sent,
+)
 
 
 @rule(
     Level.ERROR,
     "the handler misses the client's error",
-    "Catch redis.ConnectionError. It is not a subclass of Python's built-in ConnectionError.",
-    "error",
+    advice="Catch redis.ConnectionError. It is not a subclass of Python's built-in ConnectionError.",
+    outcome="error",
 )
-def wrong_except(evidence: Evidence) -> Match | bool:
+def wrong_except(evidence: Evidence) -> Match | None:
     """`except ConnectionError` misses the client's error, because it names Python's built-in class."""
-    places = [each.missed_handler for each in evidence.run.breaks if each.missed_handler]
-    return bool(places) and Match("`except ConnectionError` did not catch the error", place=places[0])
-
-
-@rule(Level.ERROR, "the error handling crashes", "Fix the code that runs after the error, and test it.")
-def broken_handler(evidence: Evidence) -> Match | bool:
-    """After a connection error, the application crashes with an error such as AttributeError or TypeError."""
     for broken in evidence.run.breaks:
-        if (error := broken.call.crash) is not None and not evidence.run.is_allowed:
-            return Match("the call raised {}", (error,), error.slip)
-    return False
+        if broken.missed_handler is not None:
+            return Match("`except ConnectionError` did not catch the error", place=broken.missed_handler)
+    return None
 
 
-@rule(Level.ERROR, "a write is applied twice", IDEMPOTENT, "applied_twice")
-def applied_twice(evidence: Evidence) -> Match | bool:
+@rule(
+    Level.ERROR, "the error handling crashes", advice="Fix the code that runs after the error, and test it."
+)
+def broken_handler(evidence: Evidence) -> Match | None:
+    """After a connection error, the application crashes with an error such as AttributeError or TypeError."""
+    if evidence.run.is_allowed:
+        return None
+    for broken in evidence.run.breaks:
+        if crash := broken.call.crash:
+            return Match("the call raised {}", (crash,), place=crash.slip)
+    return None
+
+
+@rule(Level.ERROR, "a write is applied twice", advice=IDEMPOTENT, outcome="applied_twice")
+def applied_twice(evidence: Evidence) -> Match | None:
     """The application repeats a write whose reply was lost, and both attempts change the data."""
-    if not evidence.fault.has(Trait.UNANSWERED) or not evidence.changes_again(evidence.own_repeats):
-        return False
-    handlers = [each.handler.function for each in evidence.run.breaks if each.handler]
-    seen = "the application sent the request again, and it changed the data again"
-    return Match(seen, cause="".join(handlers[:1]), advice=POPPED * has_lost_element(evidence))
+    if not evidence.has_unanswered_write or not evidence.changes_again(evidence.application_repeats):
+        return None
+    handlers = (broken.handler.function for broken in evidence.run.breaks if broken.handler)
+    return Match(
+        "the application sent the request again, and it changed the data again",
+        cause=next(handlers, ""),  # One retry loop may serve many call sites.
+        advice=POPPED if evidence.has_lost_element else "",
+    )
 
 
-@rule(Level.ERROR, "an error is swallowed and work is lost", BROKEN, "wrong_result")
-def swallowed_error(evidence: Evidence) -> Match | bool:
+@rule(Level.ERROR, "an error is swallowed and work is lost", advice=BROKEN, outcome="wrong_result")
+def swallowed_error(evidence: Evidence) -> Match | None:
     """A call returns normally after a connection error, although a write or a popped element is lost.
 
     The test must notice the loss. Logging the error does not tell the caller. Writes to a cache do not count.
     It is an error if a queue loses an element and the call returns its usual result, and otherwise a warning.
     """
-    for broken in evidence.swallowed:
-        call, usual = broken.call, evidence.twin_of(broken.call)
-        if usual is None or not (call.has_ended or evidence.ends_with(Verdict.NO_END)):
-            continue
-        place = broken.handler or call.place
-        is_silent = not (evidence.has_other_result(call) or broken.may_yet_be_raised)
-        if call is evidence.call and has_lost_element(evidence):
-            return Match(
-                "the element of {} is lost", (evidence.hit,), place, advice=POPPED, is_proven=is_silent
-            )
-        done = Counter(sent.command for sent in call.requests if sent.has_written)
-        done.update(
-            sent.command for sent in lasting_writes(call, evidence.caches) if _is_published(evidence, sent)
-        )
-        lasting = {sent.number for sent in lasting_writes(usual, evidence.caches)}
-        for sent in (each for each in usual.requests if each.has_written or each.number in lasting):
+    for broken in swallowed_errors(evidence):
+        if match := _lost_work(evidence, broken):
+            return match._replace(place=broken.handler or broken.call.place)
+    return None
+
+
+def _lost_work(evidence: Evidence, broken: Break) -> Match | None:
+    """Match the element or the write that a swallowed error has cost."""
+    call = broken.call
+    twin = evidence.twin_of(call)
+    if twin is None:
+        return None
+    if not call.has_ended and not evidence.ends_with(Verdict.NO_END):
+        return None  # The test has not waited for the call, which may still do its work.
+    is_silent = not evidence.has_other_result(call) and not broken.may_yet_be_raised
+    if call is evidence.call and evidence.has_lost_element:
+        return Match("the element of {} is lost", (evidence.hit,), advice=POPPED, is_proven=is_silent)
+    if write := _missing_write(evidence, call, twin):
+        is_proven = is_silent and _queues_work(write, twin)
+        return Match("no error reached the caller, but {} did not run", (write,), is_proven=is_proven)
+    return None
+
+
+def _missing_write(evidence: Evidence, call: Call, twin: Call) -> Sent | None:
+    """The first lasting write of the normal call `twin` that `call` has not made.
+
+    The writes are counted by command, because their keys and values may be random.
+    """
+    done = Counter(sent.command for sent in call.requests if _has_taken_effect(evidence, sent))
+    lasting = lasting_writes(twin, evidence.caches)
+    for sent in twin.requests:
+        if sent.has_written or sent.command in PUBLISHES:
             done[sent.command] -= 1
-            if done[sent.command] < 0 and sent.number in lasting:
-                seen = "no error reached the caller, but {} did not run"
-                return Match(seen, (sent,), place, is_proven=is_silent and _queues_work(sent, usual))
-    return False
+        if sent in lasting and done[sent.command] < 0:
+            return sent
+    return None
 
 
-def _is_published(evidence: Evidence, sent: Sent) -> bool:
-    return not sent.has_written and (sent is not evidence.hit or evidence.fault.has(Trait.UNANSWERED))
+def _has_taken_effect(evidence: Evidence, sent: Sent) -> bool:
+    """Whether a request has changed data or published a message."""
+    if sent.command not in PUBLISHES:
+        return sent.has_written
+    return sent is not evidence.hit or evidence.fault.has(Trait.UNANSWERED)
 
 
-def _queues_work(sent: Sent, call: Call) -> bool:
-    is_push = any(words[0].lower().endswith((b"push", b"xadd")) for words in sent.words)
-    return is_push and any(state and not state.has_ttl for state in map(call.after.get, sent.after))
+def _queues_work(write: Sent, call: Call) -> bool:
+    """Whether a write adds to a list or stream that never expires. With a TTL, that is more likely a log."""
+    if not write.commands & PRODUCING:
+        return False
+    final_states = [call.after[key] for key in write.after]
+    return any(state is not None and not state.has_ttl for state in final_states)

@@ -2,108 +2,163 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
+from collections.abc import Sequence
+from itertools import pairwise
 
+from pyredis_cluster.finders.command_sets import (
+    EVALSHAS,
+    PUBLISHES,
+    SCANS,
+    SCRIPT_LOADING,
+)
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.comparison import leaves_of
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.record.failures import Verdict
+from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
+from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.last_error import reads_like_break
-
-_is_reload = re.compile(r"evalsha\S* script-load|script-exists").search
+from pyredis_cluster.finders.record.runs import (
+    Sent,
+)
 
 
 @rule(
     Level.WARNING,
     "the client does not notice a silent connection",
-    "Set timeouts for reading and connecting.",
+    advice="Set timeouts for reading and connecting.",
     is_general=True,
     is_routine=True,
 )
-def no_timeout(evidence: Evidence) -> Match | bool:
+def no_timeout(evidence: Evidence) -> Match | None:
     """The network drops all packets of a connection, and the client keeps waiting on it."""
-    is_waiting = evidence.ends_with(Verdict.NO_END) or (evidence.failure and evidence.absent)
-    if not evidence.fault.has(Trait.SILENT) or not is_waiting or evidence.run.breaks:
-        return False
-    timeout_s = evidence.hit.caller.timeout_s
-    if not timeout_s:
+    if not evidence.fault.has(Trait.SILENT) or evidence.failure is None:
+        return None
+    if evidence.run.breaks:
+        return None  # The client has raised an error, so it has noticed.
+    if not evidence.failure.is_endless and not evidence.absent:
+        return None
+    caller = evidence.hit.caller
+    if caller.timeout_s:
         return Match(
-            advice="Set socket_timeout and socket_connect_timeout." * bool(evidence.hit.caller.client)
+            advice=f"socket_timeout is {caller.timeout_s:g} s, which did not end this wait in time."
+            " For a client that only listens, use TCP keepalive or a health check."
         )
-    advice = f"socket_timeout is {timeout_s:g} s, which did not end this wait in time."
-    return Match(advice=f"{advice} For a client that only listens, use TCP keepalive or a health check.")
+    if caller.client:
+        return Match(advice="Set socket_timeout and socket_connect_timeout.")
+    return Match()
 
 
 @rule(
     Level.WARNING,
     "a restart interrupts the reload of a script",
-    "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT.",
+    advice=(
+        "The client reloads a script only once. If that rare case matters, repeat the call after NOSCRIPT."
+    ),
     is_general=True,
     is_routine=True,
 )
 def script_reload(evidence: Evidence) -> bool:
     """The client loads a missing script, and the server loses it again before the script is called."""
-    failure, hit, requests = evidence.failure, evidence.hit, evidence.run.requests
-    if failure is None:
+    if evidence.failure is None:
         return False
-    if evidence.fault is Fault.SCRIPT_FLUSH and any(
-        x.command.startswith("script-") for x in requests[: hit.number][-2:]
-    ):
+    run = evidence.run
+    hit_and_previous = run.requests[: evidence.hit.number][-2:]
+    if evidence.fault is Fault.SCRIPT_FLUSH and hit_and_previous[0].command in SCRIPT_LOADING:
         return True
-    # Each attempt is the requests of one call, with the error that has ended it.
-    run, later = evidence.run, evidence.later
-    calls = {call for sent in later for call in (run.operation_of(sent), run.call_of(sent)) if call}
-    attempts = [(call.requests, call.error) for call in calls] or [(requests[: hit.number + 1][-4:], failure)]
-    return any(
-        error and "NoScriptError" in error.classes and _is_reload(" ".join(x.command for x in sent))
-        for sent, error in attempts
-    )
+    senders = [*map(run.operation_of, evidence.later), *map(run.call_of, evidence.later)]
+    if calls := {call for call in senders if call is not None}:
+        return any(_is_failed_reload(call.requests, call.error) for call in calls)
+    around_fault = run.requests[: evidence.hit.number + 1][-4:]
+    return _is_failed_reload(around_fault, evidence.failure)
+
+
+def _is_failed_reload(requests: Sequence[Sent], error: Failure | None) -> bool:
+    """Whether these requests have ended with NOSCRIPT, although they provide for a missing script."""
+    if error is None or "NoScriptError" not in error.classes:
+        return False
+    commands = [sent.command for sent in requests]
+    if "script-exists" in commands:
+        return True
+    return any(first in EVALSHAS and second == "script-load" for first, second in pairwise(commands))
 
 
 @rule(
     Level.WARNING,
     "the client's own retry repeats a write or changes its reply",
-    "Where that matters, make the write idempotent, or turn off the client's retries for it.",
+    advice="Where that matters, make the write idempotent, or turn off the client's retries for it.",
     formerly=("stuck_lock",),
     is_general=True,
     is_routine=True,
 )
 def client_retry(evidence: Evidence) -> Match | bool:
     """A reply is lost, and the client library sends a write again that has already run."""
-    hit, repeats = evidence.hit, evidence.client_repeats
-    if evidence.fault is not Fault.LOST_WRITE and evidence.changes_again(repeats):
+    is_first_write_kept = evidence.fault is not Fault.LOST_WRITE
+    if is_first_write_kept and evidence.changes_again(evidence.client_repeats):
         return Match("the request came again, and changed the data again")
-    for key in hit.after if hit.is_claim and hit.has_written and repeats else ():
-        if evidence.call.after[key] and not evidence.normal_call.after.get(evidence.twin_keys[key]):
-            return Match("the request came again, and was refused by the lock that it had taken itself")
-    # A pipeline is sent again as a whole, whichever of its requests meets the fault.
-    requests = evidence.operation.requests if evidence.operation else [hit, *repeats]
-    again = {
-        each.digest for each in requests if each.connection != hit.connection and each.number > hit.number
+    if _has_locked_itself_out(evidence):
+        return Match("the request came again, and was refused by the lock that it had taken itself")
+    if evidence.failure is None:
+        return False
+    if evidence.run.injection.listeners:
+        return False  # A message that a listener has missed is the more likely cause.
+    return any(sent.has_written or sent.command in PUBLISHES for sent in _resent_by_client(evidence))
+
+
+def _has_locked_itself_out(evidence: Evidence) -> bool:
+    """Whether the client has repeated the request that took a lock, and the lock is then not released."""
+    hit = evidence.hit
+    if not (hit.is_claim and hit.has_written and evidence.client_repeats):
+        return False
+    (lock,) = hit.keys
+    is_usually_released = evidence.normal_call.after.get(evidence.twin_key(lock)) is None
+    return is_usually_released and evidence.call.after.get(lock) is not None
+
+
+def _resent_by_client(evidence: Evidence) -> list[Sent]:
+    """The requests of the broken connection that the client has sent again, such as a whole pipeline."""
+    hit = evidence.hit
+    if evidence.operation is None:
+        return [hit] if evidence.client_repeats else []
+    requests = evidence.operation.requests
+    resent = {
+        sent.digest for sent in requests if sent.connection != hit.connection and sent.number > hit.number
     }
-    first = [each for each in requests if each.connection == hit.connection and each.digest in again]
-    has_effect = any(each.has_written or each.command.endswith("publish") for each in first)
-    return evidence.failure is not None and has_effect and not evidence.run.injection.listeners
+    return [sent for sent in requests if sent.connection == hit.connection and sent.digest in resent]
+
+
+def _scan_without_duplicate(evidence: Evidence) -> FollowUp | None:
+    """Ask for a run that tells the effect of a scan's duplicate from that of its order and pages."""
+    if _is_failed_scan(evidence):
+        return FollowUp(evidence.point, has_fault=True)
+    return None
 
 
 @rule(
     Level.WARNING,
     "SCAN returns an element twice",
-    "Where duplicates matter, collect the elements in a set.",
+    advice="Where duplicates matter, collect the elements in a set.",
     is_general=True,
+    follow_up=_scan_without_duplicate,
 )
 def scan_duplicate(evidence: Evidence) -> bool:
     """A scan may repeat an element while Redis resizes a table, and the client passes it on."""
-    plain = evidence.follow_up
-    return bool(evidence.fault is Fault.REORDERED and evidence.failure and plain and not plain.failure)
+    if not _is_failed_scan(evidence):
+        return False
+    assert evidence.follow_up is not None
+    return evidence.follow_up.failure is None
+
+
+def _is_failed_scan(evidence: Evidence) -> bool:
+    return (
+        evidence.fault is Fault.REORDERED and evidence.hit.command in SCANS and evidence.failure is not None
+    )
 
 
 @rule(
     Level.WARNING,
     "a test relies on an order that Redis does not promise",
-    "Sort the result: in the application if its callers need an order, or else in the test.",
+    advice="Sort the result: in the application if its callers need an order, or else in the test.",
     is_general=True,
     is_routine=True,
 )
@@ -111,22 +166,25 @@ def reply_order(evidence: Evidence) -> bool:
     """A call returns the usual elements of a hash, a set or the keyspace, but in another order."""
     if evidence.fault is not Fault.REORDERED or evidence.failure is None:
         return False
-    run = evidence.follow_up or evidence.run
-    # A sorted set has an order, on which callers may rely.
-    if run.hit is None or (call := run.call_of(run.hit)) is None or run.hit.command == "zscan":
+    if evidence.hit.command == "zscan":
+        return False  # A sorted set has an order, on which callers may rely.
+    run_without_duplicate = evidence.follow_up or evidence.run
+    call = run_without_duplicate.call_of(run_without_duplicate.hit)
+    usual_result = evidence.normal_call.result
+    if call is None or call.result == usual_result:
         return False
-    now, usual = call.result, evidence.normal_call.result
-    return now != usual and Counter(leaves_of(now)) == Counter(leaves_of(usual))
+    return Counter(leaves_of(call.result)) == Counter(leaves_of(usual_result))
 
 
 @rule(
     Level.WARNING,
     "a connection error ends the command",
-    "If the command should survive this fault, catch the error and retry.",
+    advice="If the command should survive this fault, catch the error and retry.",
     is_general=True,
     is_routine=True,
 )
 def uncaught_disconnect(evidence: Evidence) -> bool:
     """Only under `run`: the output ends with an error about the connection that the fault has broken."""
-    is_expected = evidence.fault.need is None and not evidence.has_restarted_unseen
-    return is_expected and evidence.failure is not None and reads_like_break(evidence.failure.last_error)
+    if evidence.fault.need is not None or evidence.has_restarted_unseen:
+        return False  # A client is expected to survive these, for example a failover.
+    return evidence.failure is not None and reads_like_break(evidence.failure.last_error)

@@ -8,9 +8,12 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, NamedTuple
 
+from pyredis_cluster.deployment.events.request_texts import shape_of
+from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.project import Place
 from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.record.runs import Sent
 
 
 class Level(Enum):
@@ -45,8 +48,34 @@ class Match(NamedTuple):
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""
 
+    def between(self, first: Sent, second: Sent) -> Match:
+        """This match, blamed on the code that should have sent two requests as one."""
+        place = line_to_change(first.caller, second.caller)
+        cause = ""
+        if place is None:
+            cause = " ".join(map(shape_of, first.keys[:1]))
+        return self._replace(
+            place=place,
+            cause=cause,
+            call_site=call_site_of(first.caller, second.caller),
+            later_site=call_site_of(second.caller, first.caller),
+        )
 
-Check = Callable[[Evidence], Match | bool | Iterator[Match]]
+
+class FollowUp(NamedTuple):
+    """A further run that a rule needs, in order to rule out a harmless cause of a failure.
+
+    With the fault, scans repeat no element and listeners get time to reconnect. Without it, the test is
+    called twice with the same fixtures.
+    """
+
+    question: object
+    """In one test, the points with an equal question share a single run."""
+    has_fault: bool
+
+
+Check = Callable[[Evidence], Match | Iterator[Match] | bool | None]
+"""The function of a rule. True stands for a match without details."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +95,10 @@ class Rule:
     """Whether most projects get this warning, and it is rarely a bug. The report gives it one line."""
     formerly: tuple[str, ...] = ()
     """The rules under which the baselines of earlier versions may list its findings."""
+    suits_any_client: bool = False
+    """Whether it can prove a bug even if the search cannot follow the client, as with GLIDE or `run`."""
+    follow_up: Callable[[Evidence], FollowUp | None] | None = None
+    """Says which further run the rule needs, if any. `check` then finds it in `Evidence.follow_up`."""
 
     @property
     def name(self) -> str:
@@ -79,12 +112,26 @@ class Rule:
 
     def matches(self, evidence: Evidence) -> list[Match]:
         """Apply the rule."""
-        result = self.check(evidence)
-        if isinstance(result, bool):
-            return [Match()] * result
-        return [result] if isinstance(result, Match) else list(result)
+        match self.check(evidence):
+            case None | False:
+                return []
+            case True:
+                matches = [Match()]
+            case Match() as only_match:
+                matches = [only_match]
+            case several:
+                matches = list(several)
+        if self.suits_any_client or evidence.follows_client:
+            return matches
+        return [each._replace(is_proven=False) for each in matches]
+
+    def level_of(self, match: Match) -> Level:
+        """The level of one of this rule's matches."""
+        if self.level is Level.ERROR and not match.is_proven:
+            return Level.WARNING
+        return self.level
 
 
-def rule(level: Level, *texts: Any, **options: Any) -> Callable[[Check], Rule]:
+def rule(level: Level, title: str, **fields: Any) -> Callable[[Check], Rule]:
     """A decorator that makes a rule of a function. Its arguments are the other fields of `Rule`."""
-    return lambda check: Rule(check, level, *texts, **options)
+    return lambda check: Rule(check, level, title, **fields)

@@ -1,0 +1,78 @@
+"""Decides whether the application has told its caller of a connection error, or has swallowed it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyredis_cluster.finders.command_sets import CONSUMING
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.project import Role
+from pyredis_cluster.finders.record.failures import Verdict
+from pyredis_cluster.finders.record.runs import Break, Call
+
+
+def swallowed_errors(evidence: Evidence) -> Sequence[Break]:
+    """The connection errors of a failed test, if none of them has reached it."""
+    if evidence.failure is None or is_test_told(evidence):
+        return []
+    return evidence.run.breaks
+
+
+def is_test_told(evidence: Evidence) -> bool:
+    """Whether a connection error has reached the test, which may have caught it."""
+    if _fails_with_connection_error(evidence):
+        return True
+    return any(_is_caller_told(evidence, broken) for broken in evidence.run.breaks)
+
+
+def _fails_with_connection_error(evidence: Evidence) -> bool:
+    failure = evidence.run.failure
+    if failure is None or not failure.is_of_connection:
+        return False
+    if failure.is_endless:
+        return False  # The time limit has interrupted the handler of that error.
+    if evidence.absent:
+        # A test that gives up waiting for a listener raises TimeoutError, too.
+        return evidence.ends_with(Verdict.CLIENT_ERROR)
+    return True
+
+
+def _is_caller_told(evidence: Evidence, broken: Break) -> bool:
+    """Whether the call with this connection error has signalled a failure, in any way."""
+    call = broken.call
+    if call.returns_error:
+        return True
+    if call.view_error is not None and call.view_error.is_of_connection:
+        return True
+    twin = evidence.twin_of(call) or Call()
+    if call.error is None:
+        return not _is_result_ambiguous(broken, twin) and evidence.has_other_result(call)
+    if "AssertionError" in call.error.classes:
+        return False  # A check has failed, which says nothing about the connection.
+    return _is_awaited(evidence, call, twin)
+
+
+def _is_result_ambiguous(broken: Break, twin: Call) -> bool:
+    """Whether an unusual result of the call could also mean that there was nothing to do."""
+    if broken.call.result is None:
+        return True
+    if "WatchError" in broken.error.classes:
+        return True  # The call takes the lost connection for a conflict with another client.
+    # A worker returns False or 0 if its queue is empty, too.
+    return any(sent.command in CONSUMING for sent in twin.requests)
+
+
+def _is_awaited(evidence: Evidence, call: Call, twin: Call) -> bool:
+    """Whether anybody gets the exception of a call. Nobody waits for a thread or task that only listens."""
+    if not call.is_root:
+        return True
+    if call.is_detached:
+        return False
+    if call.role is Role.CLIENT or twin.result is not None:
+        return True  # The test has started this thread or task for its result.
+    if evidence.absent:
+        return False
+    if call.is_async:
+        return True
+    polls_empty_queue = any(sent.command in CONSUMING and not sent.has_written for sent in twin.requests)
+    return not polls_empty_queue

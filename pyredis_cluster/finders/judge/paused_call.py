@@ -1,0 +1,62 @@
+"""The facts about a call that was paused while another call ran."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+
+from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.judge.outcome import Outcome
+from pyredis_cluster.finders.plan.pauses import differing_reads
+from pyredis_cluster.finders.record.runs import Call, Overlap, Run, Sent, keys_of, keys_written_by
+
+
+class PausedCall:
+    """The paused call in `run`, which is one of the runs of `overlap`."""
+
+    def __init__(self, overlap: Overlap, run: Run, caches: Caches) -> None:
+        self.overlap = overlap
+        self.run = run
+        self.caches = caches
+        self.outcome = Outcome(overlap, run, caches)
+        self.call = run.calls[overlap.paused]
+        self.other = run.calls[overlap.other]
+        """The call that ran during the pause."""
+        pause = min((sent.number for sent in self.other.requests), default=0)
+        self.before_pause = [sent for sent in self.call.requests if sent.number < pause]
+        self.after_pause = [sent for sent in self.call.requests if sent.number > pause]
+
+    @property
+    def when_first(self) -> Sequence[Call]:
+        """The same call in each serial run in which it came first."""
+        return [run.calls[self.overlap.paused] for run in self.overlap.serial[self.overlap.paused]]
+
+    @property
+    def when_second(self) -> Sequence[Call]:
+        """The same call in each serial run in which it came second."""
+        return [run.calls[self.overlap.paused] for run in self.overlap.serial[self.overlap.other]]
+
+    @property
+    def other_when_first(self) -> Call:
+        """The other call in a serial run in which it came first."""
+        return self.overlap.serial[self.overlap.other][0].calls[self.overlap.other]
+
+    @cached_property
+    def stale_reads(self) -> list[Sent]:
+        """The reads before the pause that would get another reply after it."""
+        resumed = self.after_pause[0].number
+        # The other call may wait for a lock, and then writes only after the pause.
+        changed_keys = keys_written_by(sent for sent in self.other.requests if sent.number < resumed)
+        reads = differing_reads(self.before_pause, self.when_second[0].requests)
+        # A reply may also differ by itself, as that to TTL or SRANDMEMBER does.
+        return [read for read in reads if changed_keys.intersection(read.keys)]
+
+    @property
+    def stale_keys(self) -> set[bytes]:
+        """The keys of the stale reads."""
+        return keys_of(self.stale_reads)
+
+    def crashes_only_here(self, call: Call) -> bool:
+        """Whether one of the two calls has crashed, although neither does in any serial run."""
+        serial_calls = [each for runs in self.overlap.serial for run in runs for each in run.calls]
+        return call.has_crashed and not any(each.has_crashed for each in serial_calls)

@@ -1,0 +1,109 @@
+"""The rules for clients that do not react when the server refuses their requests."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from pyredis_cluster.finders.command_sets import (
+    SCRIPT_LOADING,
+)
+from pyredis_cluster.finders.faults import Fault, Trait
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
+from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.record.runs import (
+    Run,
+    Sent,
+)
+from pyredis_cluster.finders.values import ErrorReply
+
+_NOSCRIPT: Final = ErrorReply("NOSCRIPT")
+_READONLY: Final = ErrorReply("READONLY")
+_UNEXPLAINED: Final = ("unexpected_error", "wrong_result", "command_failed", "no_recovery")
+
+
+@rule(
+    Level.ERROR,
+    "a script is not loaded again",
+    advice=Fault.SCRIPT_FLUSH.advice,
+    outcome="error",
+    formerly=_UNEXPLAINED,
+    suits_any_client=True,
+)
+def lost_script(evidence: Evidence) -> Match | None:
+    """The server answers NOSCRIPT, as after a restart, and the client does not send the script."""
+    run = evidence.run
+    refused = _refused_script(evidence)
+    if refused is None or run.is_allowed:
+        return None
+    if _is_loaded_nearby(refused, run) or _is_accepted_later(refused, run):
+        return None
+    knows_call = run.call_of(refused) is not None
+    if not knows_call and evidence.fault.has(Trait.SLOW):
+        return None  # The test may have timed out before its client could load the script.
+    place = _innermost_place(refused)
+    file = place.line.rpartition(":")[0] if place else "all scripts"
+    return Match(
+        "{} got NOSCRIPT, and the script was not loaded",
+        (refused,),
+        place=place,
+        cause=file,
+        call_site=refused.caller.place,
+        is_proven=run.failure is not None or not knows_call,  # The call may have done without the script.
+    )
+
+
+def _refused_script(evidence: Evidence) -> Sent | None:
+    """The first request that has got NOSCRIPT because of the fault, outside a transaction."""
+    if evidence.fault.has(Trait.OF_CALL):
+        return None  # Nothing has happened to the server.
+    if evidence.twin is not None and evidence.twin.reply == _NOSCRIPT:
+        return None
+    return next((sent for sent in evidence.later if sent.reply == _NOSCRIPT and sent.ending), None)
+
+
+def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
+    """Whether the same call loads the script or checks for it. The fault has then merely come in between."""
+    if call := run.call_of(refused):
+        nearby = list(call.requests)
+    else:  # Other connections do not count, because a later test may load the script for its own client.
+        of_connection = [sent for sent in run.requests if sent.connection == refused.connection]
+        nearby = of_connection[max(of_connection.index(refused) - 1, 0) :]
+    sha = refused.arguments[0].lower()
+    return any(sent.command in SCRIPT_LOADING and sha in (sent.reply, *sent.arguments) for sent in nearby)
+
+
+def _innermost_place(sent: Sent) -> Place | None:
+    """The last line before the Redis client, which may be in an installed package."""
+    if sent.caller.in_packages:
+        return Place(*sent.caller.in_packages[-1])
+    return sent.caller.place
+
+
+@rule(
+    Level.ERROR,
+    "writes keep going to a demoted primary",
+    advice=Fault.READONLY.advice,
+    outcome="error",
+    formerly=_UNEXPLAINED,
+    suits_any_client=True,
+)
+def demoted_primary(evidence: Evidence) -> Match | None:
+    """A write is refused with READONLY, and the client sends further writes on the same connection."""
+    if evidence.run.is_allowed:
+        return None
+    if any(sent.reply == _READONLY for sent in evidence.normal.requests):
+        return None  # The test writes to a replica on purpose.
+    # A client has sent its whole pipeline before it sees the first refusal.
+    all_refused = [sent for sent in evidence.later if sent.reply == _READONLY and not sent.is_pipelined]
+    refused = [sent for sent in all_refused if sent.connection == all_refused[0].connection]
+    if len(refused) < 2 or _is_accepted_later(refused[-1], evidence.run):
+        return None
+    template = "{} writes in a row got READONLY, the last of them {}"
+    return Match(template, (len(refused), refused[-1]), cause="the client")
+
+
+def _is_accepted_later(refused: Sent, run: Run) -> bool:
+    """Whether the client has repeated a refused request, and has got another reply."""
+    later = run.requests[refused.number :]
+    return any(sent.digest == refused.digest and sent.reply != refused.reply for sent in later)

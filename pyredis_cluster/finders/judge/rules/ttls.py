@@ -1,0 +1,281 @@
+"""The rules for keys that never expire, or expire at a bad moment."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from pyredis_cluster.finders.command_sets import (
+    EXPIRES,
+)
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.judge.evidence import Evidence
+from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
+from pyredis_cluster.finders.record.key_states import KeyState
+from pyredis_cluster.finders.record.runs import (
+    Effect,
+    Sent,
+    keys_of,
+    reads_in,
+)
+
+_RECREATED: Final = "after {}, {} is created again without a TTL"
+_NEAR: Final = 3
+"""If calls are unknown, a write and its EXPIRE must be within this many requests of the fault."""
+
+
+@rule(
+    Level.ERROR,
+    "a key loses its TTL",
+    advice="Set the value and its TTL together: in one command, MULTI or a script.",
+    outcome="lost_ttl",
+    shows_in_test=False,
+    suits_any_client=True,
+)
+def lost_ttl(evidence: Evidence) -> Iterator[Match]:
+    """A call writes a key and sets its TTL with a later request. The fault comes in between.
+
+    It is a warning if both are in one pipeline, which a broken connection rarely splits. Under pytest, it is
+    also a warning if the search cannot tell whether one call has sent both.
+    """
+    if evidence.is_cut_short or evidence.fault is Fault.EXPIRY:
+        return
+    late_ttls = _late_ttls(evidence)
+    for key, state in evidence.call.after.items():
+        if not _is_permanent(state):
+            continue
+        if requests := late_ttls.get(evidence.twin_key(key)):
+            write, expire = requests
+            is_proven = _is_sure_gap(evidence, write, expire)
+            yield Match("{} is left without a TTL", (key,), is_proven=is_proven).between(write, expire)
+
+
+def _late_ttls(evidence: Evidence) -> dict[bytes, tuple[Sent, Sent]]:
+    """The keys that briefly lack a TTL in the normal call, each with the requests that begin and end that."""
+    call = evidence.normal_call
+    writes: dict[bytes, Sent] = {}
+    late_ttls = {}
+    for sent in _normal_requests_near_fault(evidence):
+        for key, state in sent.after.items():
+            if _is_permanent(call.before[key]) or _is_permanent(call.after[key]):
+                continue  # This key lacks a TTL even without a fault.
+            if _is_permanent(state) and not _is_permanent(sent.before[key]):
+                writes[key] = sent
+            elif _has_ttl(state) and key in writes:
+                write = writes.pop(key)
+                if _completes_write(evidence, write, sent, key):
+                    late_ttls[key] = write, sent
+    return late_ttls
+
+
+def _normal_requests_near_fault(evidence: Evidence) -> Sequence[Sent]:
+    """The requests of the normal call or, if that is unknown, the few around the twin of `hit`."""
+    requests = evidence.normal_call.requests
+    if evidence.knows_calls:
+        return requests
+    if evidence.twin is None:
+        return []
+    return [sent for sent in requests if abs(sent.number - evidence.twin.number) <= _NEAR]
+
+
+def _completes_write(evidence: Evidence, write: Sent, expire: Sent, key: bytes) -> bool:
+    """Whether the request that gives a key its TTL belongs to the same piece of work as the earlier write."""
+    known_origins = {write.caller.origin, expire.caller.origin} - {""}
+    has_other_origin = len(known_origins) > 1
+    if not evidence.knows_calls:
+        return not has_other_origin and bool(expire.commands & EXPIRES)
+    # If another thread or task stores a new value with the TTL, that is a worker which finishes a job.
+    return not (has_other_origin and _changes_value(expire, key))
+
+
+def _changes_value(sent: Sent, key: bytes) -> bool:
+    """Whether a request that has set the TTL of a key has also changed its value."""
+    state = sent.after[key]
+    assert state is not None
+    return state._replace(has_ttl=False) != sent.before[key]
+
+
+def _is_sure_gap(evidence: Evidence, write: Sent, expire: Sent) -> bool:
+    """Whether one call sends both requests, and waits for a reply in between."""
+    if not evidence.knows_calls and not evidence.is_of_command:
+        return False
+    following = evidence.normal.requests[write.number : expire.number]
+    return not all(sent.is_pipelined for sent in following)
+
+
+@rule(
+    Level.ERROR,
+    "a write removes a key's TTL",
+    advice="Pass KEEPTTL or a new TTL to SET. To remove a TTL on purpose, send PERSIST first.",
+    outcome="lost_ttl",
+)
+def removed_ttl(evidence: Evidence) -> Match | None:
+    """A command such as SET overwrites a key that had a TTL before the call, so the key never expires.
+
+    It is an error if the project's own code reads the key and then updates it. Otherwise it is a warning,
+    because the caller may have asked for a value without a TTL. It is not reported if the test reads the TTL
+    afterwards.
+    """
+    if evidence.fault is not Fault.NO_FAULT:
+        return None
+    checked_keys = keys_of(sent for sent in evidence.later if sent.command in ("ttl", "pttl"))
+    for key in evidence.hit.before:
+        if _removes_ttl_for_good(evidence, key) and key not in checked_keys:
+            return Match("{} no longer has a TTL", (key,), is_proven=_is_own_update(evidence, key))
+    return None
+
+
+def _removes_ttl_for_good(evidence: Evidence, key: bytes) -> bool:
+    """Whether `hit` removes the TTL of a key, and its call sets no new one."""
+    if evidence.knows_calls and not _has_ttl(evidence.call.before[key]):
+        return False  # The call replaces its own placeholder.
+    if not _is_permanent(evidence.call.after[key]):
+        return False
+    return _has_ttl(evidence.hit.before[key]) and _is_permanent(evidence.hit.after[key])
+
+
+def _is_own_update(evidence: Evidence, key: bytes) -> bool:
+    """Whether the call has read the key that `hit` overwrites, and no package has chosen the TTL."""
+    if not evidence.knows_calls or evidence.hit.caller.in_packages:
+        return False
+    return key in keys_of(reads_in(_requests_before_fault(evidence)))
+
+
+@rule(
+    Level.ERROR,
+    "a key expires between a check and its use",
+    advice=Fault.EXPIRY.advice,
+    outcome="wrong_result",
+    shows_in_test=False,
+    formerly=("wrong_result", "lost_ttl", "command_failed"),
+)
+def expiry_race(evidence: Evidence) -> Match | None:
+    """A call reads a key, which then expires. The call crashes, or recreates part of it without a TTL.
+
+    The same happens if a call renews the TTL before it writes, because EXPIRE ignores a missing key.
+    """
+    if evidence.fault is not Fault.EXPIRY:
+        return None
+    if match := _write_after_missed_renewal(evidence):
+        return match
+    check = _check_before_fault(evidence)
+    if check is None:
+        return None
+    if evidence.call.crash and not evidence.normal_call.crash:
+        match = Match("after {}, the call raised {}", (check, evidence.call.crash))
+        return match.between(check, evidence.hit)
+    return _write_after_outdated_check(evidence, check)
+
+
+def _write_after_missed_renewal(evidence: Evidence) -> Match | None:
+    """Match a call whose EXPIRE finds the key expired, and which then creates the key again."""
+    for renewal in _commands_of_hit(evidence):
+        if renewal.command not in EXPIRES:
+            continue
+        (key,) = renewal.keys
+        if _is_permanent(evidence.call.after.get(key)) and _usually_ends_with_ttl(evidence, key):
+            advice = "Write first, and then send EXPIRE, both in one MULTI."
+            match = Match(_RECREATED, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
+            return match.between(renewal, renewal)
+    return None
+
+
+def _commands_of_hit(evidence: Evidence) -> list[Sent]:
+    """The request with the fault, or for EXEC all requests of its transaction."""
+    hit = evidence.hit
+    of_connection = [
+        sent for sent in evidence.run.requests[: hit.number] if sent.connection == hit.connection
+    ]
+    return of_connection[-len(hit.words) :]
+
+
+def _usually_ends_with_ttl(evidence: Evidence, key: bytes) -> bool:
+    return _has_ttl(evidence.normal_call.after.get(evidence.twin_key(key)))
+
+
+def _check_before_fault(evidence: Evidence) -> Sent | None:
+    """The read of a key with a TTL on which `hit` relies.
+
+    That is the call's last request for one of the same keys, or else its last request for any key.
+    """
+    earlier = [sent for sent in _requests_before_fault(evidence) if sent.before]
+    if not earlier:
+        return None
+    for_same_key = [sent for sent in earlier if sent.before.keys() & evidence.hit.keys]
+    check = for_same_key[-1] if for_same_key else earlier[-1]
+    if check.effect is Effect.READ and any(map(_has_ttl, check.before.values())):
+        return check
+    return None
+
+
+def _write_after_outdated_check(evidence: Evidence, check: Sent) -> Match | None:
+    """Match a call that has seen a key in `check`, and creates it again with `hit`."""
+    hit = evidence.hit
+    for key in check.before:
+        if _is_permanent(hit.after.get(key)) and _has_lost_usual_ttl(evidence, key):
+            is_proven = evidence.knows_calls and _is_partial_write(evidence, check, key)
+            match = Match(_RECREATED, (check, key), is_proven=is_proven)
+            return match.between(check, hit)
+    return None
+
+
+def _has_lost_usual_ttl(evidence: Evidence, key: bytes) -> bool:
+    """Whether the call leaves a key without a TTL, although it normally has one after `hit`."""
+    return _is_permanent(evidence.call.after.get(key)) and _has_ttl(_usual_state(evidence, key))
+
+
+def _usual_state(evidence: Evidence, key: bytes) -> KeyState | None:
+    """The state of a key after the twin of `hit`."""
+    if evidence.twin is None:
+        return None
+    return evidence.twin.after.get(evidence.twin_key(key))
+
+
+def _is_partial_write(evidence: Evidence, check: Sent, key: bytes) -> bool:
+    """Whether `hit` was meant to change a key. If it saves the key as a whole, the TTL may not matter."""
+    state = evidence.call.after[key]
+    usual_state = _usual_state(evidence, key)
+    assert state is not None
+    assert usual_state is not None
+    if state.type == "string":
+        return True  # Only a command such as INCR keeps the TTL of a string.
+    # After other work, a record is more likely saved as a whole, even if it lacks some old fields.
+    has_other_work = any(
+        sent.before and sent.number > check.number for sent in _requests_before_fault(evidence)
+    )
+    return state.size < usual_state.size and not has_other_work
+
+
+@rule(
+    Level.WARNING,
+    "a lock stays taken",
+    advice="Give the lock a TTL in the same command: SET NX EX.",
+    outcome="lock_left",
+    shows_in_test=False,
+)
+def stuck_lock(evidence: Evidence) -> Match | None:
+    """A call keeps a lock that it normally releases, and the lock has no TTL."""
+    if evidence.is_cut_short:
+        return None
+    usually_released = {key for key, state in evidence.normal_call.after.items() if state is None}
+    for claim in evidence.call.requests:
+        if claim.number > evidence.hit.number:
+            break
+        if not (claim.is_claim and claim.has_written):
+            continue
+        for key in claim.after:
+            if _is_permanent(evidence.call.after[key]) and evidence.twin_key(key) in usually_released:
+                return Match("{} stays taken forever", (key,)).between(claim, claim)
+    return None
+
+
+def _requests_before_fault(evidence: Evidence) -> list[Sent]:
+    return [sent for sent in evidence.call.requests if sent.number < evidence.hit.number]
+
+
+def _is_permanent(state: KeyState | None) -> bool:
+    return state is not None and not state.has_ttl
+
+
+def _has_ttl(state: KeyState | None) -> bool:
+    return state is not None and state.has_ttl

@@ -1,0 +1,35 @@
+"""The line to change when two requests should have been one."""
+
+import pytest
+
+from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
+
+VIEW = [("app:1", "view")]
+
+
+@pytest.mark.parametrize(("second", "blamed"), [(("lib:6", "add"), "lib:5"), (("lib:9", "touch"), "app:1")])
+def test_a_package_is_blamed_if_one_of_its_functions_sends_both_requests(second, blamed):
+    callers = [
+        Caller(path=VIEW, in_packages=[("lib:1", "wrap"), last]) for last in (("lib:5", "add"), second)
+    ]
+    assert line_to_change(*callers).line == blamed
+    assert call_site_of(*callers).line == "app:1"
+
+
+def test_two_calls_of_a_package_are_blamed_on_the_project():
+    first = Caller(path=VIEW, in_packages=[("lib:5", "add")])
+    second = Caller(path=[("app:2", "view")], in_packages=[("lib:6", "add")])
+    assert line_to_change(first, second).line == "app:1"
+
+
+def test_a_helper_that_is_called_twice_is_not_blamed():
+    first = Caller(path=[("app:1", "view"), ("app:9", "send")])
+    second = Caller(path=[("app:2", "view"), ("app:9", "send")])
+    assert line_to_change(first, second).line == "app:1"
+
+
+def test_a_framework_that_only_dispatches_is_not_blamed():
+    first = Caller(path=[("flask:1", "Flask.wsgi_app"), ("lib:1", "open_session")])
+    second = Caller(source="lib:7", path=[("flask:2", "Flask.wsgi_app"), ("lib:7", "save_session")])
+    assert line_to_change(first, second).line == "lib:7"

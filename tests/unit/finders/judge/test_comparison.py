@@ -1,0 +1,76 @@
+"""Only repeated runs decide which parts of a value may vary."""
+
+import pickle
+from dataclasses import dataclass
+
+import pytest
+
+from pyredis_cluster.finders.judge.comparison import is_like, is_state_like
+from pyredis_cluster.finders.values import Digest, Response, value_of
+from tests.unit.finders.judge.examples import run_of
+
+
+@dataclass(slots=True)
+class Order:
+    id: str
+    total: int
+
+
+@pytest.mark.parametrize(
+    ("samples", "like", "unlike"),
+    [
+        ([b"1073741824"] * 2, b"1073741824", b"1073741825"),
+        ([b"9.9000"] * 2, b"9.9000", b"9.9500"),
+        ([b"1798559166", b"1798559168"], b"1798559167", b"0"),
+        ([b"9.5"] * 2, b"9.50", b"9.6"),
+        ([2.9, 3.1], 3, 30),
+        (["12e999"] * 2, "12e999", "13e999"),
+        (["done"] * 2, "done", "123"),
+        ([(1, 2)] * 2, (1, 2), (1, 2, 3)),
+        ([{"a": 1}] * 2, {"a": 1}, {"b": 1}),
+        ([pickle.dumps((x, True)) for x in "ab"], pickle.dumps(("ccc", True)), pickle.dumps(("a", False))),
+        ([3.001, 3.004], 3.02, 4.002),
+        (["<p>Welcome<i x>", "<p>Welcome<i y>"], "<p>Welcome<i z>", "<p>Invalid<i z>"),
+        (["f3a", "b7c"], "123", None),
+        ([b'{"id": "x", "n": 2}', b'{"id": "y", "n": 2}'], b'{"n": 2, "id": "z"}', b'{"id": "z", "n": 1}'),
+        ([pickle.dumps((x, 2)) for x in ("a", "bb")], pickle.dumps(("ccc", 2)), pickle.dumps(("a", 1))),
+        ([{"a", "x"}, {"a", "y"}], {"z", "a"}, {"a"}),
+        ([Order("x", 450), Order("y", 450)], Order("z", 450), Order("x", 350)),
+    ],
+)
+def test_what_varies_is_ignored_and_nothing_else(samples, like, unlike):
+    assert [is_like(value_of(each), value_of(samples)) for each in (like, unlike)] == [True, False]
+
+
+def test_a_large_value_is_not_kept_but_still_compared():
+    one, other = (value_of(bytes(200_000) + end) for end in (b"a", b"b"))
+    assert (type(one), is_like(one, [other])) == (Digest, False)
+
+
+def test_samples_of_different_forms_rule_nothing_out():
+    assert is_like(5, [None, "text"])
+
+
+def test_a_random_body_does_not_hide_the_status():
+    samples = [Response(200, b"x"), Response(200, b"y")]
+    assert is_like(Response(200, b"z"), samples)
+    assert not is_like(Response(409, b"z"), samples)
+
+
+@pytest.mark.parametrize(
+    ("samples", "like", "unlike"),
+    [
+        (["SET a x", "SET a y"], "SET a longer", "SET a x EX 9"),
+        (["RPUSH a 1 1 2"], "RPUSH a 2 1 1", "RPUSH a 1 2 2"),
+        (["HSET a n 1"], "HSET a n 1", "HSET a n 2"),
+        (["RPUSH a" + " x" * 201], "RPUSH a" + " y" * 201, "RPUSH a" + " x" * 202),
+    ],
+    ids=["string", "list", "hash", "large"],
+)
+def test_the_states_of_keys(samples, like, unlike):
+    def state_after(request):
+        return run_of(request).whole.after[b"a"]
+
+    states = list(map(state_after, samples))
+    assert is_state_like(state_after(like), states)
+    assert not is_state_like(state_after(unlike), states)

@@ -1,0 +1,56 @@
+"""How the requests, calls and keys of a faulted run are matched with those of the normal run."""
+
+import pytest
+
+from tests.unit.finders.judge.examples import (
+    ELSEWHERE,
+    call,
+    faulted,
+)
+
+
+@pytest.mark.parametrize(
+    ("normal", "run", "is_resent"),
+    [
+        ("GET a", "GET a; GET b; GET a @retry", True),
+        ("GET a; GET b; GET a", "GET a; GET a @retry", True),
+        ("GET a; GET a", "GET a; GET a @retry", False),
+        ("GET a; GET b; GET a", "GET a; GET b; GET a @retry", False),
+        ("GET a", "GET a; GET a", False),
+        ("GET a", "GET a; GET b @retry", False),
+    ],
+)
+def test_without_calls_a_retry_comes_sooner_or_more_often_than_usual(normal, run, is_resent):
+    assert faulted("lost_reply", normal, run, is_traced=False).is_resent == is_resent
+
+
+def test_a_client_that_has_got_its_late_reply_does_not_retry():
+    evidence = faulted("late_reply", "GET a", "GET a; GET a @other", is_traced=False, was_only_slow=True)
+    assert not evidence.is_resent
+
+
+def test_the_client_and_the_application_retry_in_different_operations():
+    by_client = faulted("lost_reply", "GET a", "GET a; GET a @retry")
+    assert (len(by_client.client_repeats), len(by_client.application_repeats)) == (1, 0)
+    by_application = faulted("lost_reply", "GET a", "GET a @error; GET a")
+    assert (len(by_application.client_repeats), len(by_application.application_repeats)) == (0, 1)
+
+
+def test_the_twin_of_a_call_is_the_nearest_of_its_function():
+    background = call("EXISTS b", place=ELSEWHERE)
+    evidence = faulted("restart", [background, "GET a @fault", "GET c; GET d @untraced", background])
+    assert evidence.twin_of(evidence.call) is evidence.normal.calls[1]
+    assert evidence.twin_of(evidence.run.calls[-1]) is evidence.normal.calls[-1]
+
+
+def test_both_calls_must_be_known():
+    assert faulted("restart", "GET a").knows_calls
+    assert not faulted("restart", "GET a", "GET a @untraced").knows_calls
+    assert not faulted("restart", "GET a @untraced", "GET a").knows_calls
+
+
+@pytest.mark.parametrize(
+    ("normal", "twin"), [("GET a; GET y", b"y"), ("GET x; GET a", b"x"), ("GET a; EXISTS y", b"x")]
+)
+def test_a_random_key_is_matched_by_its_position_and_command(normal, twin):
+    assert faulted("restart", normal, "GET a; GET x").twin_key(b"x") == twin

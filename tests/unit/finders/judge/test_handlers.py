@@ -1,0 +1,120 @@
+"""Mistakes in the code that handles a connection error."""
+
+import math
+from functools import partial
+
+import pytest
+
+from pyredis_cluster.finders.judge.advice import POPPED
+from tests.unit.finders.judge.examples import (
+    CLOSED,
+    CRASH,
+    ELSEWHERE,
+    HANDLER,
+    HANG,
+    WORK,
+    WRONG,
+    call,
+    faulted,
+    match_of,
+    verdict,
+)
+
+PUSH = "RPUSH jobs a"
+LOST_PUSH = "RPUSH jobs a @lost @error"
+lost_request = partial(faulted, "lost_request", failure=WRONG)
+lost_reply = partial(faulted, "lost_reply", failure=WRONG)
+
+
+def test_an_except_clause_for_the_wrong_class():
+    assert (
+        verdict(lost_request(PUSH, call(LOST_PUSH, error=CLOSED, missed_handler=HANDLER)))
+        == "error wrong_except"
+    )
+
+
+def test_a_handler_that_crashes():
+    run = call(LOST_PUSH, error=CRASH)
+    assert verdict(lost_request(PUSH, run)) == "error broken_handler"
+    assert verdict(lost_request(PUSH, run, is_allowed=True)) == "dismissed allowed"
+
+
+class TestAppliedTwice:
+    def test_a_retry_must_change_the_data_again(self):
+        assert verdict(faulted("lost_reply", "INCR a", "INCR a @error; INCR a")) == "error applied_twice"
+        assert verdict(faulted("lost_reply", "SET a 1", "SET a 1 @error; SET a 1")) is None
+
+    def test_only_a_lost_reply_shows_it(self):
+        assert verdict(faulted("lost_write", "INCR a", "INCR a @error; INCR a")) is None
+
+    def test_a_call_may_send_a_request_twice_anyway(self):
+        assert verdict(faulted("lost_reply", "INCR a; INCR a", "INCR a @error; INCR a")) is None
+
+    def test_findings_are_grouped_by_their_retry_loop(self):
+        twice = "INCR a @error; INCR a"
+        assert match_of(lost_reply("INCR a", twice)).cause == HANDLER.function
+        assert match_of(lost_reply("INCR a", call(twice, handler=None))).cause == ""
+
+    def test_a_pop_has_its_own_advice(self):
+        assert (
+            match_of(faulted("lost_reply", "LPOP a", "LPOP a @error; LPOP a", data="RPUSH a 1 2")).advice
+            == POPPED
+        )
+        assert match_of(faulted("lost_reply", "INCR a", "INCR a @error; INCR a")).advice == ""
+
+
+class TestSwallowedError:
+    def test_the_test_must_notice_a_lost_job(self):
+        assert verdict(lost_request(PUSH, LOST_PUSH)) == "error swallowed_error"
+        assert verdict(lost_request(PUSH, LOST_PUSH, failure=None)) is None
+
+    def test_the_handler_is_blamed_if_it_is_known(self):
+        assert match_of(lost_request(PUSH, LOST_PUSH)).place == HANDLER
+        assert match_of(lost_request(PUSH, call(LOST_PUSH, handler=None))).place == WORK
+
+    def test_a_job_in_a_transaction(self):
+        script = "MULTI; DEL old; RPUSH jobs a; EXEC"
+        assert verdict(lost_request(script, f"{script} @lost @error")) == "error swallowed_error"
+
+    @pytest.mark.parametrize("script", ["INCR a", "PUBLISH news a", "RPUSH log a; EXPIRE log 60"])
+    def test_other_writes_may_be_optional(self, script):
+        run = script.partition(";")[0] + " @lost @error"
+        assert verdict(lost_request(script, run)) == "warning swallowed_error"
+
+    def test_a_result_of_none_may_be_a_signal(self):
+        assert verdict(lost_request(call(PUSH, result=1), LOST_PUSH)) == "warning swallowed_error"
+
+    def test_a_call_that_has_not_ended(self):
+        in_thread = call(LOST_PUSH, ended=math.inf, is_root=True)
+        assert verdict(lost_request(PUSH, in_thread)) == "dismissed delay"
+        assert verdict(lost_request(call(PUSH, result=1), in_thread, failure=HANG)) == "error swallowed_error"
+        of_test = call(LOST_PUSH, ended=math.inf)
+        assert verdict(lost_request(PUSH, of_test, failure=HANG)) == "warning swallowed_error"
+
+    def test_a_popped_element_is_lost_with_its_reply(self):
+        assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error", data=PUSH)) == "error swallowed_error"
+        assert verdict(lost_reply("LPOP jobs", "LPOP jobs @error")) == "dismissed degraded"
+
+    def test_another_call_is_not_blamed_for_that_element(self):
+        normal = ["LPOP jobs", call("GET a", place=ELSEWHERE)]
+        run = ["LPOP jobs @fault", call("GET a @error", place=ELSEWHERE)]
+        assert verdict(lost_reply(normal, run, data=PUSH)) == "dismissed degraded"
+
+    def test_a_call_without_a_twin_has_lost_nothing(self):
+        run = ["GET a @fault", call(LOST_PUSH, place=ELSEWHERE)]
+        assert verdict(lost_request("GET a", run)) == "dismissed degraded"
+
+    @pytest.mark.parametrize("request_", [PUSH, "PUBLISH news a"])
+    def test_a_retry_makes_up_for_the_error(self, request_):
+        assert (
+            verdict(lost_request(request_, f"{request_} @lost @error; {request_}")) == "warning wrong_result"
+        )
+
+    def test_a_message_is_published_even_if_the_reply_is_lost(self):
+        assert verdict(lost_reply("PUBLISH news a", "PUBLISH news a @error")) == "warning wrong_result"
+
+    def test_requests_without_effect_are_not_counted(self):
+        script = "SADD a old; SADD a new"
+        on_set = partial(lost_request, data="SADD a old")
+        assert verdict(on_set(script, f"{script} @lost @error")) == "warning swallowed_error"
+        assert verdict(on_set(f"{script}; GET b", f"{script}; GET b @error")) == "warning wrong_result"

@@ -1,0 +1,349 @@
+"""The three patterns of a race, and the reasons for which one is only a warning."""
+
+import itertools
+from functools import partial
+
+import pytest
+
+from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.judge.paused_call import PausedCall
+from pyredis_cluster.finders.judge.races import _has_impossible_result, race_in
+from pyredis_cluster.finders.record.runs import Call, Run
+from pyredis_cluster.finders.values import Response
+from tests.unit.finders.judge import examples
+from tests.unit.finders.judge.pairs import RefusedError, overlap_of, race_of, sends, verdict
+
+ERROR = "error stale_write"
+WARNING = "warning stale_write"
+
+
+def count(redis):
+    number = int(redis("GET n") or 0)
+    redis(f"SET n {number + 1}")
+
+
+def remove(redis, found=None, missing=False):
+    if not redis("EXISTS a"):
+        return missing
+    redis("DEL a")
+    return found
+
+
+class TestStaleWrite:
+    def test_a_lost_update(self):
+        assert verdict(count) == ERROR
+        assert verdict(count, sends("SET other 1")) is None
+        assert verdict(sends("GET n", "INCR n")) is None
+
+    def test_one_serial_order_with_the_same_outcome_is_enough(self):
+        assert verdict(sends("GET n", "SET n 1"), sends("SET n 2")) is None
+
+    def test_a_reply_that_varies_by_itself_is_not_stale(self):
+        def draw(redis):
+            redis("SRANDMEMBER numbers -20")
+            count(redis)
+
+        overlap = overlap_of(draw, pause=2, data="SADD numbers 1 2 3 4 5 6 7 8 9")
+        assert PausedCall(overlap, overlap.runs[0], Caches()).stale_keys == {b"n"}
+
+    def test_a_write_after_the_pause_makes_no_read_stale(self):
+        overlap = overlap_of(count)
+        first_get, other_get, first_set, other_set = examples.run_of(
+            "GET n; GET n; SET n 1; SET n 1"
+        ).requests
+        run = Run(calls=(Call((first_get, first_set)), Call((other_get, other_set))))
+        assert PausedCall(overlap, run, Caches()).stale_reads == []
+
+    def test_an_overwritten_key_is_damage_even_if_its_value_fits_one_order(self):
+        def set_default(redis, value):
+            if not redis("EXISTS owner"):
+                redis(f"SET owner {value}")
+            redis(f"SETNX first {value}")
+
+        assert verdict(partial(set_default, value="ann"), partial(set_default, value="bob")) == ERROR
+
+    def test_each_repetition_must_show_it(self):
+        overlap = overlap_of(count)
+        overlap.runs[-1] = overlap_of(sends("GET n", "INCR n")).runs[0]
+        assert race_in(overlap, Caches()) is None
+
+    def test_a_call_that_ends_before_its_pause_overlaps_nothing(self):
+        overlap = overlap_of(count)._replace(runs=overlap_of(sends("GET n")).runs)
+        assert race_in(overlap, Caches()) is None
+
+    def test_a_secret_is_handed_out_twice(self):
+        assert verdict(partial(remove, found="secret"), data="SET a 1") == ERROR
+
+    def test_a_call_may_react_to_the_reply_of_its_write(self):
+        def take(redis):
+            if not redis("EXISTS a"):
+                return "missing"
+            return "taken" if redis("DEL a") else "too late"
+
+        assert verdict(take, data="SET a 1") is None
+
+    @pytest.mark.parametrize(
+        ("step", "expected"), [("BLPOP news 1", None), ("GET n", None), ("GET b", ERROR)]
+    )
+    def test_a_wait_or_a_second_read_brings_the_call_up_to_date(self, step, expected):
+        def work(redis):
+            number = int(redis("GET n") or 0)
+            redis(step)
+            redis(f"SET n {number + 1}")
+
+        assert verdict(work, data="RPUSH news 1 2") == expected
+
+    @pytest.mark.parametrize(
+        ("ending", "is_race"),
+        [
+            (["SETNX id 1", "GET id"], False),
+            (["SETNX id 1"], True),
+            (["SET id 1", "GET id"], True),
+            (["GET id"], True),
+            (["PERSIST id", "GET id"], True),
+        ],
+    )
+    def test_the_loser_of_a_conditional_write_adopts_the_winners_value(self, ending, is_race):
+        def register(redis):
+            if redis("GET id") is None:
+                sends("INCR ids", *ending)(redis)
+
+        def other(redis):
+            if redis("SETNX id 1") and redis("GET ids") is None:
+                redis("INCR ids")
+
+        assert bool(verdict(register, other)) == is_race
+
+    def test_work_on_keys_with_random_names_is_done_twice(self):
+        ids = itertools.count()
+
+        def order(redis):
+            if not redis("EXISTS done"):
+                redis(f"MSET done 1 order:{next(ids)} 1")
+
+        assert verdict(order) == ERROR
+
+    def test_the_report_prefers_a_damaged_key_and_then_a_shared_one(self):
+        def visit(redis):
+            redis("GET seen")
+            number = int(redis("GET n") or 0)
+            sends("SET log 1", "SET seen 1", f"SET n {number + 1}")(redis)
+
+        def pay(redis):
+            if not redis("GET paid"):
+                sends("DECR balance", "SET paid 1")(redis)
+
+        assert race_of(visit, pause=2).second.keys == [b"n"]
+        assert race_of(pay).second.keys == [b"paid"]
+
+    def test_a_read_is_never_blamed_as_the_write(self):
+        def add_once(redis):
+            if not redis("EXISTS n"):
+                sends("GET n", "INCR n")(redis)
+
+        assert race_of(add_once).second.command == "incr"
+
+    def test_errors_are_told_apart_by_their_lines_but_warnings_are_not(self):
+        assert race_of(count).identity != race_of(partial(remove, found=1), data="SET a 1").identity
+        assert race_of(remove, data="SET a 1").identity is None
+
+
+class TestComingLate:
+    def test_both_calls_merely_delete_a_key(self):
+        assert verdict(remove, data="SET a 1") == WARNING
+
+    @pytest.mark.parametrize(
+        ("found", "missing", "expected"), [(204, 404, WARNING), (200, 404, ERROR), (204, 409, ERROR)]
+    )
+    def test_a_second_delete_over_http(self, found, missing, expected):
+        view = partial(remove, found=Response(found, b""), missing=Response(missing, b""))
+        assert verdict(view, data="SET a 1") == expected
+
+    def test_a_late_write_has_an_effect(self):
+        def reserve(redis):
+            if redis("GET seat"):
+                raise RefusedError
+            redis("SET seat taken")
+
+        assert verdict(reserve) == ERROR
+
+    @pytest.mark.parametrize(
+        ("write", "exception", "expected"),
+        [
+            ("SET log 1", RefusedError, WARNING),
+            ("INCR log", RefusedError, ERROR),
+            ("SET log 1", TypeError, ERROR),
+        ],
+    )
+    def test_the_loser_reports_the_conflict_and_leaves_the_data_right(self, write, exception, expected):
+        def claim(redis):
+            if redis("EXISTS a"):
+                redis(write)
+                if not redis("DEL a"):
+                    raise exception
+
+        assert verdict(claim, data="SET a 1") == expected
+
+
+def start(redis):
+    if not redis("EXISTS cancelled"):
+        redis("INCR started")
+
+
+def cancel(redis):
+    if not redis("EXISTS started"):
+        redis("SET cancelled 1")
+        redis("INCRBY started 10")
+
+
+class TestDifferentOperations:
+    def test_they_may_be_meant_to_overlap(self):
+        assert verdict(start, cancel) == WARNING
+
+    def test_one_undoes_the_write_of_the_other(self):
+        assert verdict(count, sends("INCRBY n 10")) == ERROR
+        assert verdict(count, sends("SET n 10")) == ERROR
+
+    def test_a_write_that_keeps_the_other_change_undoes_nothing(self):
+        def add_once(redis):
+            if not redis("EXISTS n"):
+                redis("INCR n")
+
+        assert verdict(add_once, sends("SET n 10")) == WARNING
+
+    def test_one_crashes(self):
+        def start_and_check(redis):
+            start(redis)
+            if redis("GET started") == b"11":
+                raise TypeError
+
+        assert verdict(start_and_check, cancel) == ERROR
+
+    @pytest.mark.parametrize(
+        ("requests", "connection", "expected"),
+        [(["WATCH a", "GET a"], 0, ERROR), (["WATCH a", "UNWATCH"], 0, WARNING), (["WATCH a"], 1, WARNING)],
+    )
+    def test_watch_shows_that_they_must_not_overlap(self, requests, connection, expected):
+        def watch_and_start(redis):
+            for request in requests:
+                redis(request, connection)
+            start(redis)
+
+        assert verdict(watch_and_start, cancel, pause=len(requests) + 1) == expected
+
+    @pytest.mark.parametrize("shared", ["EXISTS other", "INCR other"])
+    def test_one_shared_line_does_not_make_them_the_same_operation(self, shared):
+        def send(redis, request):
+            return redis(request)
+
+        def start_with_helper(redis):
+            start(partial(send, redis))
+
+        def cancel_with_helper(redis):
+            send(redis, shared)
+            cancel(redis)
+
+        assert verdict(start_with_helper, cancel_with_helper) == WARNING
+
+    def test_each_key_by_itself_is_as_in_a_serial_order(self):
+        def leave(redis, own, other):
+            if redis(f"EXISTS {other}"):
+                redis(f"DEL {own}")
+
+        calls = partial(leave, own="a", other="b"), partial(leave, own="b", other="a")
+        assert verdict(*calls, data="MSET a 1 b 1") == WARNING
+
+
+def state(redis):
+    if redis("SCARD done"):
+        return "done"
+    return "todo" if redis("SCARD todo") else "unknown"
+
+
+def while_finishing(function):
+    return verdict(function, sends("SMOVE todo done 1"), data="SADD todo 1")
+
+
+class TestTornRead:
+    def test_a_crash(self):
+        def show(redis):
+            return redis("EXISTS a") and int(redis("GET a"))
+
+        assert verdict(show, sends("DEL a"), data="SET a 1") == "error torn_read"
+
+    def test_an_impossible_answer(self):
+        assert while_finishing(state) == "error torn_read"
+
+    def test_a_page_or_a_collection_may_mix_old_and_new_parts(self):
+        assert while_finishing(lambda redis: Response(200, state(redis).encode())) == "warning torn_read"
+        assert while_finishing(lambda redis: [state(redis)]) is None
+        assert while_finishing(lambda redis: f"{redis('SCARD done')} {redis('SCARD todo')}") is None
+
+    def test_a_random_part_is_not_impossible(self):
+        ids = itertools.count()
+        assert (
+            while_finishing(lambda redis: f"id{next(ids)} {redis('SCARD done')} {redis('SCARD todo')}")
+            is None
+        )
+
+    def test_a_number_within_its_usual_range_is_not_impossible(self):
+        noise = itertools.count()
+
+        def age(redis):
+            return 100 + (0.5 if state(redis) == "unknown" else next(noise))
+
+        overlap = overlap_of(age, sends("SMOVE todo done 1"), data="SADD todo 1")
+        assert not _has_impossible_result(PausedCall(overlap, overlap.runs[0], Caches()))
+
+    def test_a_call_may_report_the_conflict(self):
+        def checked_state(redis):
+            if (answer := state(redis)) == "unknown":
+                raise RefusedError
+            return answer
+
+        assert while_finishing(checked_state) is None
+
+    def test_a_new_answer_needs_a_stale_read(self):
+        def poll(redis):
+            return "changed" if redis("KEYS todo") != redis("KEYS todo") else "same"
+
+        assert while_finishing(poll) is None
+
+
+def load(redis):
+    return redis("GET body") and int(redis("GET status"))
+
+
+class TestHalfWritten:
+    def test_the_reader_must_crash(self):
+        store = sends("SET body hello", "SET status 200")
+        assert verdict(store, load) == "error half_written"
+        assert verdict(store, lambda redis: redis("MGET body status")) is None
+
+    def test_a_crash_that_a_serial_order_has_too_is_no_race(self):
+        def copy(redis):
+            redis(f"SET copy {redis('EXISTS body')}")
+            return int(redis("GET status"))
+
+        assert verdict(sends("SET body hello", "SET status 200"), copy) is None
+
+    @pytest.mark.parametrize("requests", [("GET a", "SET a 1"), ("SET a 1", "GET a")])
+    def test_a_crash_over_state_in_memory_is_not_blamed_on_a_single_write(self, requests):
+        shared = {"size": 1}
+
+        def reload(redis):
+            shared["size"] = None
+            sends(*requests)(redis)
+            shared["size"] = 1
+
+        assert verdict(reload, lambda redis: redis("EXISTS b") + shared["size"]) is None
+
+
+def test_the_rule_takes_its_level_from_the_race_unless_the_calls_share_an_object():
+    def verdict_on(overlap):
+        return examples.verdict(examples.faulted("concurrent_call", "GET n", overlaps=[overlap]))
+
+    assert verdict_on(overlap_of(count)) == "error race_condition"
+    assert verdict_on(overlap_of(count)._replace(shares_state=True)) == "warning race_condition"
+    assert verdict_on(overlap_of(start, cancel)) == "warning race_condition"
+    assert verdict_on(overlap_of(sends("GET n", "INCR n"))) is None

@@ -1,0 +1,139 @@
+"""Clients that do not get back to work after a fault."""
+
+from dataclasses import replace
+
+import pytest
+
+from pyredis_cluster.finders.judge.rules import follow_up_for
+from pyredis_cluster.finders.project import Role
+from pyredis_cluster.finders.record.runs import Run, SecondCall
+from tests.unit.finders.judge.examples import (
+    CLOSED,
+    CONSUMER,
+    ELSEWHERE,
+    EXIT,
+    GLIDE,
+    HANG,
+    NOSCRIPT,
+    SUBSCRIBER,
+    WORK,
+    WRONG,
+    call,
+    error,
+    faulted,
+    match_of,
+    verdict,
+)
+
+BROKEN_READ = "GET a @lost @error"
+
+
+def listening(run=BROKEN_READ, normal="GET a", fault="restart", **fields):
+    return faulted(fault, normal, run, **{"listeners": [SUBSCRIBER], "failure": WRONG, **fields})
+
+
+class TestDeadListener:
+    def test_the_test_must_fail_for_no_other_reason(self):
+        assert verdict(listening()) == "error dead_listener"
+        assert verdict(listening(failure=NOSCRIPT)) == "warning unexpected_error"
+        assert verdict(listening(call(BROKEN_READ, error=CLOSED))) == "dismissed error_reported"
+        assert follow_up_for(listening(failure=None)) is None
+
+    def test_the_follow_up_gives_it_time_to_come_back(self):
+        assert follow_up_for(listening()).has_fault
+        for follow_up in (listening(failure=None), listening(listeners=[])):
+            assert verdict(listening(follow_up=follow_up.run)) == "dismissed slow_listener"
+
+    def test_a_subscriber_may_come_back_just_before_its_thread_ends(self):
+        ending = [call(BROKEN_READ, is_fatal=True), BROKEN_READ]
+        assert (
+            verdict(listening(ending, listeners=[SUBSCRIBER._replace(is_absent=False)]))
+            == "error dead_listener"
+        )
+        assert (
+            verdict(listening(ending, listeners=[CONSUMER._replace(is_absent=False)])) == "dismissed degraded"
+        )
+        assert (
+            verdict(listening(listeners=[SUBSCRIBER._replace(is_absent=False)])) == "dismissed slow_listener"
+        )
+
+    def test_on_a_silent_connection_the_client_must_have_noticed(self):
+        assert verdict(listening(fault="black_hole")) == "error dead_listener"
+        assert verdict(listening("GET a", fault="black_hole")) == "warning no_timeout"
+
+    def test_a_thread_that_survives_may_still_reconnect(self):
+        assert verdict(listening(call(BROKEN_READ, is_root=True))) == "warning dead_listener"
+        assert verdict(listening(call(BROKEN_READ, is_root=True, is_fatal=True))) == "error dead_listener"
+
+    def test_a_follow_up_that_misses_its_fault_proves_nothing(self):
+        untraced = listening("GET a; PUBLISH news a", failure=EXIT, is_traced=False)
+        follow_up = replace(untraced.run, injection=untraced.run.injection._replace(hit=None))
+        assert verdict(replace(untraced, follow_up=follow_up)) == "warning command_failed"
+
+    def test_its_own_handler_is_blamed(self):
+        assert (
+            match_of(listening([BROKEN_READ, call(BROKEN_READ, handler=ELSEWHERE, is_fatal=True)])).place
+            == ELSEWHERE
+        )
+        assert match_of(listening(call(BROKEN_READ, handler=None))).place == WORK
+
+    def test_another_process_may_have_exited_with_the_error(self):
+        assert verdict(listening("GET a", "GET a; GET b @untraced")) == "warning dead_listener"
+        assert verdict(listening("GET a", "GET a; SUBSCRIBE news @untraced")) == "error dead_listener"
+
+    @pytest.mark.parametrize(
+        ("awaited", "later", "is_dead"),
+        [
+            ("SUBSCRIBE news", "PUBLISH news a", True),
+            ("SUBSCRIBE room[1]", "PUBLISH room[1] a", True),
+            ("PSUBSCRIBE n*", "PUBLISH other a; PUBLISH news a", True),
+            ("BLPOP jobs 0", "RPUSH jobs a", True),
+            ("SUBSCRIBE news", "PUBLISH other a; SET news a", False),
+            ("BLPOP jobs 0", "LLEN jobs", False),
+        ],
+    )
+    def test_under_run_it_must_have_missed_something(self, awaited, later, is_dead):
+        listener = SUBSCRIBER._replace(request=tuple(awaited.encode().split()))
+        evidence = listening(f"GET a; {later}", listeners=[listener], failure=EXIT, is_traced=False)
+        assert verdict(evidence) == ("error dead_listener" if is_dead else "warning command_failed")
+
+
+def relapsing(second_call, control=SecondCall(keeps_connections=True), normal="GET a", **fields):  # noqa: B008
+    fields = {"failure": CLOSED, "follow_up": Run(second_call=control), **fields}
+    return faulted("kill", normal, BROKEN_READ, second_call=second_call, **fields)
+
+
+class TestNoRecovery:
+    @pytest.mark.parametrize(
+        "second_call",
+        [
+            SecondCall(CLOSED),
+            SecondCall(HANG),
+            SecondCall(error("StoreError", is_of_connection=True)),
+            SecondCall(WRONG, has_lost_listener=True),
+        ],
+    )
+    def test_the_second_call_fails_too(self, second_call):
+        assert verdict(relapsing(second_call)) == "error no_recovery"
+
+    @pytest.mark.parametrize("failure", [None, WRONG, NOSCRIPT])
+    def test_other_failures_do_not_point_to_the_connection(self, failure):
+        assert verdict(relapsing(SecondCall(failure))) == "dismissed error_reported"
+
+    @pytest.mark.parametrize("control", [SecondCall(CLOSED, keeps_connections=True), SecondCall()])
+    def test_the_test_must_be_callable_twice_with_the_same_clients(self, control):
+        assert verdict(relapsing(SecondCall(CLOSED), control)) == "dismissed error_reported"
+
+    def test_an_allowed_failure_is_not_examined(self):
+        assert verdict(relapsing(SecondCall(CLOSED), is_allowed=True)) == "dismissed allowed"
+
+    def test_its_follow_up_comes_before_that_for_a_listener(self):
+        assert not follow_up_for(
+            relapsing(SecondCall(CLOSED), failure=WRONG, listeners=[SUBSCRIBER])
+        ).has_fault
+
+    def test_a_client_that_cannot_be_followed_gets_a_warning(self):
+        relapse = SecondCall(CLOSED)
+        assert verdict(relapsing(relapse, normal=call("GET a", client=GLIDE))) == "warning no_recovery"
+        assert verdict(relapsing(relapse, is_traced=False)) == "warning no_recovery"
+        assert verdict(relapsing(relapse, normal=call("GET a", role=Role.CLIENT))) == "error no_recovery"

@@ -1,0 +1,108 @@
+"""Clients that do not react to NOSCRIPT or READONLY."""
+
+from functools import partial
+
+import pytest
+
+from tests.unit.finders.judge.examples import (
+    NOSCRIPT,
+    WRONG,
+    call,
+    derived,
+    faulted,
+    match_of,
+    verdict,
+)
+
+SHA = "63143b6f8007b98c53ca2149822777b3566f9241"
+LOAD = "SCRIPT LOAD return"
+CALL = f"EVALSHA {SHA} 0"
+REFUSED = f"{CALL} @NOSCRIPT"
+
+
+def flushed(run, normal=CALL, fault="script_flush", **fields):
+    return faulted(fault, normal, run, data=LOAD, **fields)
+
+
+class TestLostScript:
+    def test_the_script_is_never_sent_again(self):
+        assert verdict(flushed(REFUSED, failure=NOSCRIPT)) == "error lost_script"
+        assert verdict(flushed(f"{REFUSED}; {REFUSED}; GET a", is_traced=False)) == "error lost_script"
+        assert verdict(flushed(REFUSED, failure=NOSCRIPT, is_allowed=True)) == "dismissed allowed"
+
+    def test_a_call_may_do_without_its_script(self):
+        assert verdict(flushed(REFUSED)) == "warning lost_script"
+
+    @pytest.mark.parametrize(
+        "reaction", [LOAD, f"SCRIPT EXISTS {SHA}", "GET a; EVAL return 0", f"{LOAD} @other"]
+    )
+    def test_the_client_reacts(self, reaction):
+        assert verdict(flushed(f"{REFUSED}; {reaction}")) is None
+
+    def test_loading_another_script_does_not_help(self):
+        assert verdict(flushed(f"{REFUSED}; SCRIPT LOAD return(1)")) == "warning lost_script"
+
+    def test_without_calls_only_a_recent_load_on_the_connection_counts(self):
+        untraced = partial(flushed, is_traced=False)
+        assert verdict(untraced(f"{LOAD}; {REFUSED}")) is None
+        assert verdict(untraced(f"{LOAD}; GET a; {REFUSED}")) == "error lost_script"
+        assert verdict(untraced(f"{REFUSED}; {LOAD} @other")) == "error lost_script"
+
+    def test_a_command_may_have_timed_out_during_an_outage(self):
+        assert verdict(flushed(REFUSED, fault="outage", is_traced=False)) is None
+        assert verdict(flushed(REFUSED, fault="outage")) == "warning lost_script"
+
+    def test_a_refusal_that_no_fault_has_caused(self):
+        assert verdict(flushed(REFUSED, normal=REFUSED)) is None
+        assert verdict(derived("no_fault", f"SET a 1 @fault; {REFUSED}")) is None
+
+    def test_a_transaction_cannot_be_repeated_in_part(self):
+        assert verdict(flushed(f"SCRIPT FLUSH @unseen; MULTI; {CALL}; EXEC")) is None
+
+    def test_the_scripts_of_one_file_are_one_finding(self):
+        assert match_of(flushed(REFUSED)).cause == "app.py"
+        assert match_of(flushed(f"{REFUSED} @package")).cause == "lib.py"
+        assert match_of(flushed(REFUSED, is_traced=False)).cause == "all scripts"
+
+
+class TestScriptReload:
+    RELOAD = f"{REFUSED}; {LOAD}; {REFUSED} @fault"
+
+    def test_the_scripts_are_lost_just_after_the_load(self):
+        assert verdict(flushed(self.RELOAD, failure=WRONG)) == "warning script_reload"
+        assert verdict(flushed(self.RELOAD)) is None
+        assert verdict(flushed(f"GET a; {CALL} @fault", failure=WRONG)) == "warning wrong_result"
+
+    def test_after_a_restart_the_call_must_raise_noscript(self):
+        restarted = partial(flushed, fault="restart", failure=WRONG)
+        assert verdict(restarted(call(self.RELOAD, error=NOSCRIPT))) == "warning script_reload"
+        assert verdict(restarted(call(self.RELOAD, error=WRONG))) == "warning wrong_result"
+
+    @pytest.mark.parametrize(
+        ("script", "expected"),
+        [
+            (RELOAD, "warning script_reload"),
+            (f"SCRIPT EXISTS {SHA}; {REFUSED}", "warning script_reload"),
+            (f"GET a; {LOAD}; {REFUSED}; GET a", "warning unexpected_error"),
+        ],
+    )
+    def test_the_client_must_provide_for_a_missing_script(self, script, expected):
+        assert verdict(flushed(script, fault="restart", failure=NOSCRIPT, is_traced=False)) == expected
+
+
+class TestDemotedPrimary:
+    TWICE = "SET a 1 @READONLY; SET b 1 @READONLY"
+
+    def verdict_on(self, run, normal="SET a 1; SET b 1", **fields):
+        return verdict(faulted("readonly", normal, run, **fields))
+
+    def test_a_second_write_on_the_same_connection(self):
+        assert self.verdict_on(self.TWICE) == "error demoted_primary"
+        assert self.verdict_on(self.TWICE, failure=WRONG, is_allowed=True) == "dismissed allowed"
+
+    @pytest.mark.parametrize("ending", [" @piped", " @other", "; SET b 1 @retry"])
+    def test_the_client_could_not_know_or_has_recovered(self, ending):
+        assert self.verdict_on(self.TWICE + ending) is None
+
+    def test_a_test_may_write_to_a_replica(self):
+        assert self.verdict_on(self.TWICE, normal=f"{self.TWICE}; GET a") is None

@@ -1,0 +1,80 @@
+"""Replies that have another order, or other pages."""
+
+from functools import partial
+
+import pytest
+
+from pyredis_cluster.finders.judge.rules import follow_up_for
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.values import Response
+from tests.unit.finders.judge.examples import (
+    CRASH,
+    WRONG,
+    call,
+    faulted,
+    match_of,
+    verdict,
+)
+
+CURSOR = b"2147483646"
+
+
+def paged(run="SCAN 0", cursor=CURSOR, fault="reordered", **fields):
+    """The first request of `run` gets an empty page. The normal call returns a key."""
+    evidence = faulted(fault, call("SCAN 0", result=("session:ann",)), run, **{"failure": WRONG, **fields})
+    object.__setattr__(evidence.hit, "reply", (cursor, ()))
+    return evidence
+
+
+class TestDroppedCursor:
+    @pytest.mark.parametrize("result", [None, 0, (), ("session:ann", False)])
+    def test_a_call_reads_one_page(self, result):
+        assert verdict(paged(call("SCAN 0", result=result))) == "error dropped_cursor"
+
+    def test_the_test_must_fail_because_of_the_pages(self):
+        assert verdict(paged(failure=None)) is None
+        assert verdict(paged(fault="kill")) == "warning wrong_result"
+        assert verdict(paged(call("SCAN 17", result=()), cursor=b"0")) == "warning wrong_result"
+
+    @pytest.mark.parametrize(
+        "run",
+        [
+            "SCAN 0; SCAN 2147483646",
+            "SCAN 0; SET next 2147483646",
+            call("SCAN 0", result=(2147483646, ())),
+            call("SCAN 0", result=Response(200, b'{"next": "MjE0NzQ4MzY0Ng=="}')),
+        ],
+    )
+    def test_the_cursor_is_used_or_handed_on(self, run):
+        assert verdict(paged(run)) == "warning wrong_result"
+
+    def test_an_unknown_call_may_have_returned_it(self):
+        assert verdict(paged("SCAN 0 @untraced")) == "warning dropped_cursor"
+
+
+def reordered(request, result, fault="reordered", **fields):
+    return faulted(
+        fault, call(request, result=(1, 2)), call(request, result=result), **{"failure": WRONG, **fields}
+    )
+
+
+def test_a_scan_is_repeated_without_its_duplicate():
+    scan = partial(reordered, "SCAN 0", (2, 1, 1))
+    assert verdict(scan(follow_up=Run())) == "warning scan_duplicate"
+    assert verdict(scan(follow_up=reordered("SCAN 0", (2, 1)).run)) == "warning reply_order"
+    assert match_of(scan(follow_up=Run(failure=CRASH))).failure is CRASH
+
+
+def test_other_runs_need_no_follow_up():
+    assert follow_up_for(reordered("HKEYS a", ())) is None
+    assert follow_up_for(reordered("SCAN 0", (), "kill")) is None
+    assert follow_up_for(reordered("SCAN 0", (), failure=None)) is None
+
+
+def test_the_same_elements_in_another_order():
+    assert verdict(reordered("HKEYS a", (2, 1))) == "warning reply_order"
+    assert verdict(reordered("HKEYS a", (2, 1), failure=None)) is None
+    assert verdict(reordered("HKEYS a", (2, 1), "kill")) == "warning wrong_result"
+    assert verdict(reordered("HKEYS a", (1, 2))) == "warning wrong_result"
+    assert verdict(reordered("HKEYS a", (2, 2))) == "warning wrong_result"
+    assert verdict(reordered("ZSCAN a 0", (2, 1))) == "warning wrong_result"

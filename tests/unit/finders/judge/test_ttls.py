@@ -1,0 +1,207 @@
+"""When a missing TTL is a bug."""
+
+import math
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from pyredis_cluster.finders.record.runs import Run
+from tests.unit.finders.judge.examples import (
+    CALLER,
+    CANCELLED,
+    CRASH,
+    HANG,
+    call,
+    derived,
+    faulted,
+    match_of,
+    verdict,
+)
+
+crash = partial(derived, "app_crash")
+COUNT = "INCR a; EXPIRE a 60 @fault"
+HALF_COUNT = "INCR a; EXPIRE a 60 @lost @error"
+
+
+class TestLostTtl:
+    def test_a_fault_between_a_write_and_its_ttl(self):
+        assert verdict(crash(COUNT)) == "error lost_ttl"
+        assert verdict(faulted("lost_request", COUNT, HALF_COUNT)) == "error lost_ttl"
+        assert verdict(faulted("lost_request", COUNT, f"{HALF_COUNT}; EXPIRE a 60")) is None
+
+    def test_a_key_may_have_a_random_name(self):
+        assert verdict(faulted("lost_request", COUNT, "INCR x; EXPIRE x 60 @lost")) == "error lost_ttl"
+
+    def test_a_call_that_was_stopped_might_have_set_the_ttl(self):
+        assert verdict(faulted("outage", COUNT, call(HALF_COUNT, error=CANCELLED))) is None
+        assert verdict(faulted("outage", COUNT, call(HALF_COUNT, ended=math.inf))) is None
+        assert "lost_ttl" not in verdict(faulted("outage", COUNT, HALF_COUNT, failure=HANG))
+
+    def test_an_expiry_interrupts_no_call(self):
+        assert verdict(faulted("expiry", f"GET b; {COUNT}", "GET b; INCR a")) is None
+
+    def test_a_key_may_lack_a_ttl_before_or_after_its_call(self):
+        assert verdict(crash(f"DEL a; {COUNT}", data="SET a 1")) is None
+        assert verdict(crash(f"{COUNT}; PERSIST a")) is None
+
+    def test_a_temporary_key_needs_no_ttl(self):
+        assert verdict(crash("SET a 1; DEL a @fault")) is None
+
+    def test_a_later_renewal_is_not_part_of_the_gap(self):
+        assert verdict(crash(f"{COUNT}; EXPIRE a 70; EXPIRE a 80 @piped")) == "error lost_ttl"
+
+    def test_renewing_a_ttl_leaves_no_gap(self):
+        assert verdict(crash(COUNT, data="SET a 1 EX 9")) is None
+
+    def test_only_a_single_pipeline_is_a_warning(self):
+        assert verdict(crash(f"{COUNT} @piped")) == "warning lost_ttl"
+        assert verdict(crash(f"INCR a; {COUNT} @piped")) == "error lost_ttl"
+
+    def test_a_worker_that_stores_a_result_does_not_complete_the_write(self):
+        assert verdict(crash("SET job queued; SET job done EX 60 @fault @worker")) is None
+        assert verdict(crash("SET job queued; SET job done EX 60 @fault")) == "error lost_ttl"
+        assert verdict(crash(f"{COUNT} @worker")) == "error lost_ttl"
+
+    def test_two_calls_are_not_joined(self):
+        assert verdict(crash(["SET a 1", "EXPIRE a 60 @fault"])) is None
+        assert verdict(crash(f"{COUNT} @worker", is_traced=False, caller=CALLER)) is None
+
+    def test_unknown_calls_give_an_error_only_under_run(self):
+        assert verdict(crash(COUNT, is_traced=False)) == "error lost_ttl"
+        assert verdict(crash(COUNT, is_traced=False, is_of_command=False)) == "warning lost_ttl"
+
+    def test_without_calls_only_a_nearby_expire_counts(self):
+        distant = "INCR a; GET b; GET b; GET b; EXPIRE a 60"
+        assert verdict(faulted("lost_request", distant, f"{distant} @lost")) == "error lost_ttl"
+        assert verdict(faulted("lost_request", distant, f"{distant} @lost", is_traced=False)) is None
+        assert verdict(faulted("lost_request", COUNT, "INCR a; GET b @lost", is_traced=False)) is None
+        assert verdict(crash("SET a 1; SET a 2 EX 60 @fault", is_traced=False)) is None
+
+    def test_a_crash_of_a_command_concerns_one_connection(self):
+        assert verdict(crash("INCR a @other; EXPIRE a 60 @fault", is_traced=False)) is None
+
+    def test_without_lines_findings_are_grouped_by_key(self):
+        assert match_of(crash(COUNT, is_traced=False)).cause == "a"
+        assert match_of(crash(COUNT)).cause == ""
+
+
+class TestRemovedTtl:
+    def verdict_on(self, scripts, **fields):
+        return verdict(derived("no_fault", scripts, data="SET a 1 EX 60", **fields))
+
+    def test_an_update_must_keep_the_ttl(self):
+        assert self.verdict_on("GET a; SET a 2 @fault") == "error removed_ttl"
+        assert self.verdict_on("GET a; SET a 2 KEEPTTL @fault") is None
+
+    def test_the_caller_may_have_asked_for_a_permanent_value(self):
+        assert self.verdict_on("SET a 2; GET a") == "warning removed_ttl"
+        assert self.verdict_on("GET a; SET a 2 @fault @package") == "warning removed_ttl"
+
+    def test_without_its_call_an_update_cannot_be_recognized(self):
+        assert self.verdict_on("GET a; SET a 2 @fault @untraced") == "warning removed_ttl"
+        assert self.verdict_on("SET b 1 EX 9; SET b 2 @fault", is_traced=False) == "warning removed_ttl"
+
+    def test_a_test_that_reads_the_ttl_afterwards_accepts_it(self):
+        assert self.verdict_on(["GET a; SET a 2 @fault", "TTL a"]) is None
+        assert self.verdict_on(["TTL a", "GET a; SET a 2 @fault"]) == "error removed_ttl"
+
+    @pytest.mark.parametrize(
+        "script",
+        [
+            "SET b pending EX 9; SET b done @fault",
+            "SET a 2; EXPIRE a 60",
+            "PERSIST a; SET a 2 @fault",
+            "SET a 2 KEEPTTL; PERSIST a",
+        ],
+    )
+    def test_a_call_that_manages_the_ttl_is_correct(self, script):
+        assert self.verdict_on(script) is None
+
+    def test_faulted_runs_do_not_repeat_the_finding(self):
+        assert verdict(faulted("restart", "SET a 2", data="SET a 1 EX 60")) is None
+
+
+def expiring(script, *, data="SET a 1 EX 60", **of_call):
+    """The verdict if the key `a` expires at the `!` in a script."""
+    run = call(script.replace("!", "DEL a @unseen; "), **of_call)
+    return verdict(faulted("expiry", script.replace("!", ""), run, data=data))
+
+
+class TestExpiryRace:
+    RECORD = "HSET a name ann state new; EXPIRE a 60"
+
+    def test_a_crash_after_a_check(self):
+        assert expiring("EXISTS a; !GET a @fault", error=CRASH) == "error expiry_race"
+        assert expiring("EXISTS a; !GET a @fault") is None
+
+    def test_the_check_may_concern_another_key_with_a_ttl(self):
+        script = "GET b; MULTI; !GET a; EXEC @fault"
+        assert expiring(script, data="SET a 1 EX 60; SET b 1 EX 60", error=CRASH) == "error expiry_race"
+        assert expiring(script, data="SET a 1 EX 60; SET b 1", error=CRASH) is None
+        assert expiring("MGET a b; !GET a @fault", error=CRASH) == "error expiry_race"
+
+    def test_a_crash_needs_the_expiry_as_its_cause(self):
+        crashing = call("EXISTS a; GET a @fault", error=CRASH)
+        assert verdict(faulted("expiry", crashing, data="SET a 1 EX 60")) is None
+        assert verdict(faulted("kill", "EXISTS a; GET a", crashing, data="SET a 1 EX 60")) is None
+
+    def test_a_counter_is_created_again_after_a_check(self):
+        assert expiring("GET a; GET b; !INCR a @fault") == "error expiry_race"
+        assert expiring("GET a; !INCR a @fault @untraced") == "warning expiry_race"
+
+    @pytest.mark.parametrize(
+        "script",
+        [
+            "!INCR a",
+            "SET a 1 EX 60; !INCR a @fault",
+            "GET a; !INCR a @fault; EXPIRE a 60",
+            "GET a; !SET a 2 @fault",
+            "GET a; !GET a @fault; SET a 2",
+        ],
+    )
+    def test_no_check_is_outdated_or_no_ttl_is_lost(self, script):
+        assert expiring(script) is None
+
+    def test_a_request_that_the_normal_run_lacks_is_not_compared(self):
+        run = "GET a; DEL a @unseen; INCR a @fault"
+        assert verdict(faulted("expiry", "GET a", run, data="SET a 1 EX 60")) is None
+
+    def test_a_record_that_may_be_saved_as_a_whole_is_a_warning(self):
+        on_record = partial(expiring, data=self.RECORD)
+        assert on_record("GET b; EXISTS a; MULTI; HSET a state done; !EXEC @fault") == "error expiry_race"
+        assert on_record("EXISTS a; !HSET a name ann state done @fault") == "warning expiry_race"
+        assert on_record("EXISTS a; GET b; !HSET a state done @fault") == "warning expiry_race"
+
+    def test_a_heartbeat_must_renew_the_ttl_after_its_write(self):
+        on_record = partial(expiring, data=self.RECORD)
+        assert on_record("!EXPIRE a 60; HSET a beat 1") == "error expiry_race"
+        assert on_record("MULTI; EXPIRE a 60; HSET a beat 1; !EXEC @fault") == "error expiry_race"
+        assert on_record("!MULTI; EXPIRE a 60; GET b @other; GET b @other; HSET a beat 1; EXEC @fault")
+        assert on_record("!HSET a beat 1; EXPIRE a 60") is None
+        assert on_record("!EXPIRE a 60") is None
+        assert on_record("!EXPIRE a 60; HSET a beat 1; PERSIST a") is None
+
+    def test_a_ttl_that_was_just_renewed_does_not_run_out(self):
+        assert expiring("EXPIRE a 60; !HSET a beat 1 @fault", data=self.RECORD) is None
+
+
+class TestStuckLock:
+    def test_only_a_lock_without_a_ttl_stays(self):
+        assert verdict(crash("SETNX lock 1; DEL lock @fault")) == "warning stuck_lock"
+        assert verdict(crash("SET lock 1 NX EX 60; DEL lock @fault")) is None
+
+    def test_a_key_that_is_never_released_is_no_lock(self):
+        assert verdict(crash("SETNX name ann; INCR users @fault")) is None
+
+    def test_the_call_must_have_taken_the_lock_before_the_fault(self):
+        assert verdict(crash("SETNX lock 1; DEL lock @fault", data="SET lock 1")) is None
+        assert verdict(faulted("kill", "GET a; SETNX lock 1; DEL lock", "GET a; SETNX lock 1")) is None
+
+    def test_a_call_that_was_stopped_might_have_released_it(self):
+        run = call("SETNX lock 1; DEL lock @lost", error=CANCELLED)
+        assert verdict(faulted("outage", "SETNX lock 1; DEL lock", run)) is None
+
+    def test_the_run_of_a_pair_has_a_hit_but_no_requests(self):
+        evidence = faulted("concurrent_call", "SETNX lock 1; DEL lock")
+        assert verdict(replace(evidence, run=Run(injection=evidence.run.injection))) is None

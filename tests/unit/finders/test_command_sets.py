@@ -1,0 +1,21 @@
+"""The explicit sets of commands agree with the command table."""
+
+from pyredis_cluster.execution.declarations.command import BLOCKING
+from pyredis_cluster.finders import command_sets
+from tests.support.inprocess import Harness
+
+
+def newest_commands():
+    entries = Harness(redis_version="8.10").state.table.all_entries()
+    return {entry.command.name.lower().replace("|", "-"): entry.command for entry in entries}
+
+
+def test_each_name_is_a_command():
+    sets = [value for value in vars(command_sets).values() if isinstance(value, frozenset)]
+    assert frozenset().union(*sets) - set(newest_commands()) <= {"json.arrpop"}
+
+
+def test_no_command_that_waits_for_an_element_is_missing():
+    commands = newest_commands()
+    blocking = {name for name, command in commands.items() if command.flags & BLOCKING}
+    assert {name for name in blocking if commands[name].group != "generic"} == command_sets.WAITING
