@@ -58,27 +58,43 @@ _YES, _NO = "✓", "–"
 _TITLES = {"hyperloglog": "HyperLogLog", "pubsub": "Pub/Sub"}
 
 SENTINEL_LINES: Mapping[str, tuple[str, str, str]] = {
-    "monitor": ("master host port quorum", "REMOVE, MONITOR", "Watch this server."),
-    "down-after-milliseconds": ("master 30000", "SET", "How long a server is silent before it is down."),
-    "failover-timeout": ("master 180000", "SET", "How long the steps of a failover may take."),
-    "parallel-syncs": ("master 1", "SET", "Replicas that copy from a new primary at once."),
-    "auth-pass": ("master password", "SET", "Password of the servers."),
-    "auth-user": ("master name", "SET", "User of the servers."),
-    "notification-script": ("master path", "SET", "Program that is told of events."),
-    "client-reconfig-script": ("master path", "SET", "Program that is told of a new primary."),
+    "monitor": (
+        "master host port quorum",
+        "REMOVE, MONITOR",
+        "Monitor this primary; `quorum` sentinels must agree that it is down.",
+    ),
+    "down-after-milliseconds": (
+        "master 30000",
+        "SET",
+        "Milliseconds without a valid reply after which a server is considered down.",
+    ),
+    "failover-timeout": ("master 180000", "SET", "Time limit for the steps of a failover, in milliseconds."),
+    "parallel-syncs": (
+        "master 1",
+        "SET",
+        "Number of replicas that sync with a new primary at the same time.",
+    ),
+    "auth-pass": ("master password", "SET", "Password for logging in to the primary and its replicas."),
+    "auth-user": ("master name", "SET", "User name for logging in to the primary and its replicas."),
+    "notification-script": ("master path", "SET", "Program to run for each warning event."),
+    "client-reconfig-script": ("master path", "SET", "Program to run when a failover changes the primary."),
     "master-reboot-down-after-period": (
         "master 0",
         "SET",
-        "How long a primary may be loading after a restart.",
+        "Milliseconds that a restarted primary may load before it is considered down; 0 means no limit.",
     ),
-    "rename-command": ("master name new-name", "SET", "What a command is called on the servers."),
-    "deny-scripts-reconfig": ("yes", "", "Let SENTINEL SET not name programs."),
-    "resolve-hostnames": ("no", "CONFIG SET", "Take names of hosts for addresses."),
-    "announce-hostnames": ("no", "CONFIG SET", "Tell names of hosts."),
-    "announce-ip": ("address", "CONFIG SET", "Address told to other sentinels."),
-    "announce-port": ("port", "CONFIG SET", "Port told to other sentinels."),
-    "sentinel-user": ("name", "CONFIG SET", "User of other sentinels."),
-    "sentinel-pass": ("password", "CONFIG SET", "Password of other sentinels."),
+    "rename-command": (
+        "master name new-name",
+        "SET",
+        "Name to use for a command that is renamed on the monitored servers.",
+    ),
+    "deny-scripts-reconfig": ("yes", "", "Prevent SENTINEL SET from changing the paths of scripts."),
+    "resolve-hostnames": ("no", "CONFIG SET", "Accept host names as well as IP addresses."),
+    "announce-hostnames": ("no", "CONFIG SET", "Report host names instead of IP addresses."),
+    "announce-ip": ("address", "CONFIG SET", "Address that this sentinel advertises to other sentinels."),
+    "announce-port": ("port", "CONFIG SET", "Port that this sentinel advertises to other sentinels."),
+    "sentinel-user": ("name", "CONFIG SET", "User name for logging in to other sentinels."),
+    "sentinel-pass": ("password", "CONFIG SET", "Password for logging in to other sentinels."),
 }
 """The `sentinel` lines that users write: arguments or default, how SENTINEL changes them, and meaning."""
 
@@ -175,15 +191,16 @@ def configuration() -> str:
     """The text of docs/reference/configuration.md: tables of directives and of lines for sentinels."""
     theirs = set((DOCS / "facts/directives.txt").read_text().split())
     others = [each for section in SECTIONS.values() for each in section if each.name not in theirs]
+    module_directives = list(_module_directives())
+    module_directive_names = {directive.name for _, directive in module_directives}
     newer = (
         (f"`{name}`", redis, valkey, _change(each), _effect(each), each.summary)
         for name, each, redis, valkey in _newer(names_of)
+        if name not in module_directive_names
     )
     of_modules = (
-        (f"`{each.name}`", module.option, each.since or "", _change(each), _effect(each), each.summary)
-        for module in optional_modules()
-        for each in module.directives
-        if isinstance(each, Directive)
+        (f"`{each.name}`", module, each.since or "", _change(each), _effect(each), each.summary)
+        for module, each in module_directives
     )
     ours = [each for each in others if not each.since]
     pages = [
@@ -196,7 +213,7 @@ def configuration() -> str:
     pages += [
         "## Newer than 7.2",
         "These exist from the given [version](../tasks/choosing-a-version.md) on, with its defaults."
-        " Others refuse them.",
+        " Other versions refuse them. Modules add [further directives](#of-optional-modules).",
         table(("directive", "Redis", "Valkey", "set", "here", "meaning"), newer),
         "## Of optional modules",
         "These exist while their module is on, from the given version of Redis on.",
@@ -217,7 +234,7 @@ def configuration() -> str:
             ),
         ),
         "## sentinel.conf",
-        "Each line begins with `sentinel`; the directives of network and log above act in a sentinel too.",
+        "Each line begins with `sentinel`; the network and logging directives above also apply.",
         table(
             ("line", "arguments or default", "changed by", "here", "meaning"),
             (
@@ -228,6 +245,14 @@ def configuration() -> str:
         "A sentinel writes these itself: " + ", ".join(f"`{name}`" for name in SENTINEL_STATE) + ".",
     ]
     return "\n\n".join(pages) + "\n"
+
+
+def _module_directives() -> Iterator[tuple[str, Directive]]:
+    """The module's name and the declaration of each directive of the optional modules."""
+    for module in optional_modules():
+        for declaration in module.directives:
+            if isinstance(declaration, Directive):
+                yield module.option, declaration
 
 
 def _directives(section: Iterable[Directive]) -> str:

@@ -21,49 +21,83 @@ from pyredis_cluster.config.specials import (
 )
 
 CLIENTS: Declarations = [
-    special("maxclients", Number(1, UINT_MAX, unsigned=True), 10000, "Connected clients at most."),
+    special("maxclients", Number(1, UINT_MAX, unsigned=True), 10000, "Maximum number of connected clients."),
     special(
         "client-output-buffer-limit",
         OutputBufferLimits(),
         DEFAULT_OUTPUT_LIMITS,
-        "How much a client may leave unread before it is closed.",
+        "Bytes of unread replies at which a client is disconnected. Each class of clients has a hard limit, "
+        "a soft limit, and the seconds allowed above the soft limit; a limit of 0 is off.",
     ),
-    size("client-query-buffer-limit", 1 << 30, "Bytes of a client's request held at most.", low=1 << 20),
+    size(
+        "client-query-buffer-limit",
+        1 << 30,
+        "Bytes of unprocessed requests above which a client is disconnected.",
+        low=1 << 20,
+    ),
     special(
         "maxmemory-clients",
         MemoryOrPercent(-100, 2**63 - 1),
         0,
-        "Memory of all clients together, from which on the largest are closed; 0 is no limit.",
+        "Memory limit for all clients together, in bytes or as a percentage of `maxmemory`. Above it, the "
+        "largest clients are disconnected; 0 means no limit.",
         since="7.0.0",
     ),
-    signed_size("proto-max-bulk-len", 512 << 20, "Length of one string in a request at most.", low=1 << 20),
-    count("tracking-table-max-keys", 10**6, "Keys remembered for client-side caching; 0 is no limit."),
-    number("lookahead", 16, "Requests that are parsed in advance.", low=1, acts=False, since="8.4.0"),
+    signed_size(
+        "proto-max-bulk-len", 512 << 20, "Maximum size of one string in a request, in bytes.", low=1 << 20
+    ),
+    count(
+        "tracking-table-max-keys",
+        10**6,
+        "Maximum number of keys tracked for client-side caching; 0 means no limit.",
+    ),
+    number(
+        "lookahead",
+        16,
+        "Number of pipelined requests that are parsed in advance.",
+        low=1,
+        acts=False,
+        since="8.4.0",
+    ),
     number(
         "prefetch-batch-max-size",
         16,
-        "Requests whose keys are loaded into the CPU's cache together.",
+        "Maximum number of requests whose keys are loaded into the CPU's cache together.",
         high=128,
         hidden=True,
         acts=False,
         since="8.2.0",
     ),
     number(
-        "prefetch-batch-max-size", 16, "Keys prefetched at once.", high=128, acts=False, since="valkey-8.0.0"
+        "prefetch-batch-max-size",
+        16,
+        "Maximum number of requests whose keys are loaded into the CPU's cache together.",
+        high=128,
+        acts=False,
+        since="valkey-8.0.0",
     ),
-    *(
-        number(
-            name,
-            default,
-            "Threshold for replies without a copy.",
-            hidden=True,
-            acts=False,
-            since="valkey-9.0.0",
-        )
-        for name, default in (
-            ("min-io-threads-avoid-copy-reply", 7),
-            ("min-string-size-avoid-copy-reply", 16384),
-            ("min-string-size-avoid-copy-reply-threaded", 65536),
-        )
+    number(
+        "min-io-threads-avoid-copy-reply",
+        7,
+        "Minimum number of I/O threads for strings of any size to be sent without copying.",
+        hidden=True,
+        acts=False,
+        since="valkey-9.0.0",
+    ),
+    number(
+        "min-string-size-avoid-copy-reply",
+        16384,
+        "Minimum size in bytes for a string to be sent without copying, if I/O threads are off.",
+        hidden=True,
+        acts=False,
+        since="valkey-9.0.0",
+    ),
+    number(
+        "min-string-size-avoid-copy-reply-threaded",
+        65536,
+        "Minimum size in bytes for a string to be sent without copying, if I/O threads are on.",
+        hidden=True,
+        acts=False,
+        since="valkey-9.0.0",
     ),
 ]

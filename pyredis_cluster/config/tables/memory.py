@@ -32,23 +32,47 @@ _WITH_LRM = Choice(
 )
 
 MEMORY: Declarations = [
-    size("maxmemory", 0, "Memory for data, from which on keys are evicted; 0 is no limit.", high=ULLONG_MAX),
-    choice("maxmemory-policy", "noeviction", _POLICIES, "Which keys are evicted."),
+    size(
+        "maxmemory",
+        0,
+        "Memory limit in bytes, above which keys are evicted or writes refused; 0 means no limit.",
+        high=ULLONG_MAX,
+    ),
+    choice(
+        "maxmemory-policy", "noeviction", _POLICIES, "Which keys are evicted when `maxmemory` is reached."
+    ),
     number(
         "maxmemory-samples",
         5,
-        "Keys looked at to find one to evict.",
+        "Number of keys that are sampled to choose one to evict.",
         low=1,
     ),
-    number("maxmemory-eviction-tenacity", 10, "How long evicting may take, from 0 to 100.", high=100),
-    number("lfu-log-factor", 10, "How slowly the counter of uses grows."),
-    number("lfu-decay-time", 1, "Minutes after which the counter of uses falls."),
-    number("active-expire-effort", 1, "How much time goes into finding expired keys.", low=1, high=10),
-    yes_no("lazyfree-lazy-eviction", False, "Free evicted values in the background."),
-    yes_no("lazyfree-lazy-expire", False, "Free expired values in the background."),
-    yes_no("lazyfree-lazy-server-del", False, "Free overwritten values in the background."),
-    yes_no("lazyfree-lazy-user-del", False, "Let DEL free in the background."),
-    yes_no("lazyfree-lazy-user-flush", False, "Let FLUSHALL free in the background."),
+    number(
+        "maxmemory-eviction-tenacity",
+        10,
+        "How long eviction may delay requests, on a scale from 0 to 100.",
+        high=100,
+    ),
+    number(
+        "lfu-log-factor",
+        10,
+        "Damping of a key's LFU counter: the higher, the more accesses it takes to raise the counter.",
+    ),
+    number("lfu-decay-time", 1, "Idle minutes that lower a key's LFU counter by one; 0 means never."),
+    number(
+        "active-expire-effort",
+        1,
+        "Effort spent on deleting expired keys in the background, on a scale from 1 to 10.",
+        low=1,
+        high=10,
+    ),
+    yes_no("lazyfree-lazy-eviction", False, "Count large evicted values as lazily freed, as with UNLINK."),
+    yes_no("lazyfree-lazy-expire", False, "Count large expired values as lazily freed, as with UNLINK."),
+    yes_no(
+        "lazyfree-lazy-server-del", False, "Count large overwritten values as lazily freed, as with UNLINK."
+    ),
+    yes_no("lazyfree-lazy-user-del", False, "Make DEL behave like UNLINK."),
+    yes_no("lazyfree-lazy-user-flush", False, "Make ASYNC the default for FLUSHALL and FLUSHDB."),
     changed("maxmemory-policy", "8.6.0", kind=_WITH_LRM),
     yes_no(
         "import-mode",

@@ -26,19 +26,27 @@ def _no_rdma(addresses: str) -> None:
 NETWORK: Declarations = [
     special("bind", Addresses(), ("*", "-::*"), "Addresses to listen on."),
     optional("bind-source-addr", "Address that outgoing connections come from.", since="7.0.0"),
-    yes_no("protected-mode", True, "Refuse other machines while the default user has no password."),
-    number("port", 6379, "TCP port for clients; 0 listens on none.", high=65535),
-    number("tcp-backlog", 511, "Connections that may wait to be accepted.", immutable=True),
+    yes_no("protected-mode", True, "Refuse remote clients while the default user has no password."),
+    number("port", 6379, "TCP port for clients; 0 disables it.", high=65535),
+    number("tcp-backlog", 511, "Maximum number of connections waiting to be accepted.", immutable=True),
     optional("unixsocket", "Path of a Unix socket to listen on as well.", immutable=True),
     special(
-        "unixsocketperm", Octal(0, 0o777, unsigned=True), 0, "Permissions of the socket.", immutable=True
+        "unixsocketperm",
+        Octal(0, 0o777, unsigned=True),
+        0,
+        "Permissions of the Unix socket, in octal.",
+        immutable=True,
     ),
-    number("timeout", 0, "Seconds after which an idle client is closed; 0 never."),
-    number("tcp-keepalive", 300, "Seconds between probes of idle connections; 0 sends none."),
+    number("timeout", 0, "Seconds after which an idle client is disconnected; 0 means never."),
+    number(
+        "tcp-keepalive",
+        300,
+        "Idle seconds after which a connection gets TCP keepalive probes; 0 means never.",
+    ),
     number(
         "max-new-connections-per-cycle",
         10,
-        "Connections accepted at once.",
+        "Maximum number of plain connections accepted in one turn of the event loop.",
         low=1,
         high=1000,
         acts=False,
@@ -47,7 +55,7 @@ NETWORK: Declarations = [
     number(
         "max-new-tls-connections-per-cycle",
         1,
-        "The same with TLS.",
+        "Maximum number of TLS connections accepted in one turn of the event loop.",
         low=1,
         high=1000,
         acts=False,
@@ -56,12 +64,16 @@ NETWORK: Declarations = [
     optional("unixsocketgroup", "Group that owns the Unix socket.", immutable=True, since="valkey-8.0.0"),
     number("rdma-port", 0, "Port for RDMA.", high=65535, acts=False, since="valkey-8.1.0"),
     optional(
-        "rdma-bind", "Addresses for RDMA; any is refused.", check=_no_rdma, acts=False, since="valkey-8.1.0"
+        "rdma-bind",
+        "Addresses to listen on for RDMA. Only an empty value is accepted here.",
+        check=_no_rdma,
+        acts=False,
+        since="valkey-8.1.0",
     ),
     number(
         "rdma-rx-size",
         1 << 20,
-        "Size of RDMA's receive buffer.",
+        "Size of the RDMA receive buffer, in bytes.",
         low=64 << 10,
         high=16 << 20,
         immutable=True,
@@ -78,6 +90,8 @@ NETWORK: Declarations = [
         acts=False,
         since="valkey-8.1.0",
     ),
-    yes_no("mptcp", False, "Multipath TCP for clients.", immutable=True, acts=False, since="valkey-9.0.0"),
+    yes_no(
+        "mptcp", False, "Use Multipath TCP for clients.", immutable=True, acts=False, since="valkey-9.0.0"
+    ),
     yes_no("gopher-enabled", False, "Answer requests of the Gopher protocol.", acts=False, until="7.0.0"),
 ]

@@ -44,7 +44,7 @@ def _command_log(subject: str) -> list[Directive]:
         number(
             f"commandlog-{subject}-larger-than",
             1 << 20,
-            f"Size in bytes from which a {subject} is logged; -1 for none.",
+            f"Size in bytes at which COMMANDLOG records a {subject}; -1 means never.",
             low=-1,
             high=LLONG_MAX,
             since="valkey-8.1.0",
@@ -52,7 +52,7 @@ def _command_log(subject: str) -> list[Directive]:
         count(
             f"commandlog-large-{subject}-max-len",
             128,
-            f"Entries of the large-{subject} log.",
+            f"Maximum number of entries in the large-{subject} log of COMMANDLOG.",
             since="valkey-8.1.0",
         ),
     ]
@@ -62,37 +62,46 @@ OBSERVATION: Declarations = [
     number(
         "slowlog-log-slower-than",
         10000,
-        "Microseconds from which on a command is logged as slow; -1 logs none.",
+        "Microseconds that a command must take to enter the slow log; -1 turns the log off.",
         low=-1,
         high=LLONG_MAX,
     ),
-    number("slowlog-max-len", 128, "Entries in the slow log.", high=LLONG_MAX),
+    number("slowlog-max-len", 128, "Maximum number of entries in the slow log.", high=LLONG_MAX),
     number(
         "latency-monitor-threshold",
         0,
-        "Milliseconds from which on an event is recorded; 0 records none.",
+        "Milliseconds that an event must take for LATENCY to record it; 0 turns recording off.",
         high=LLONG_MAX,
     ),
-    yes_no("latency-tracking", True, "Keep the distribution of each command's time.", since="7.0.0"),
+    yes_no("latency-tracking", True, "Keep a latency histogram for each command.", since="7.0.0"),
     special(
         "latency-tracking-info-percentiles",
         Percentiles(),
         (50.0, 99.0, 99.9),
-        "Percentiles that INFO shows.",
+        "Percentiles of command latency that INFO latencystats shows.",
         since="7.0.0",
     ),
-    special("notify-keyspace-events", KeyspaceEvents(), 0, "Kinds of events that are published."),
+    special(
+        "notify-keyspace-events",
+        KeyspaceEvents(),
+        0,
+        "Classes of keyspace events to publish, as letters such as `KEA`.",
+    ),
     special(
         "key-memory-histograms",
         _OnlyFromStart(),
         False,
-        "Show the memory of keys in INFO keysizes.",
+        "Show histograms of the keys' memory use in INFO keysizes.",
         since="8.6.0",
     ),
     changed("notify-keyspace-events", "8.2.0", kind=KeyspaceEvents(with_overwrites=True)),
     changed("notify-keyspace-events", "8.8.0", kind=KeyspaceEvents(with_overwrites=True, with_subkeys=True)),
     number(
-        "slowlog-entry-max-argc", 32, "Arguments that an entry of the slow log keeps.", low=2, since="8.8.0"
+        "slowlog-entry-max-argc",
+        32,
+        "Maximum number of arguments in an entry of the slow log.",
+        low=2,
+        since="8.8.0",
     ),
     count(
         "slowlog-entry-max-string-len",

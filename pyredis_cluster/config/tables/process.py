@@ -26,18 +26,38 @@ def _processors(name: str, summary: str) -> Directive:
 
 
 PROCESS: Declarations = [
-    number("io-threads", 1, "Threads that read and write.", low=1, high=128, immutable=True, acts=False),
-    yes_no("io-threads-do-reads", False, "Threads that read as well.", immutable=True, acts=False),
-    _processors("server", "Processors of the main thread."),
-    _processors("bio", "Processors of background threads."),
-    _processors("aof_rewrite", "Processors of a log's rewrite."),
-    _processors("bgsave", "Processors of a snapshot."),
+    number(
+        "io-threads", 1, "Number of threads for network I/O.", low=1, high=128, immutable=True, acts=False
+    ),
+    yes_no(
+        "io-threads-do-reads",
+        False,
+        "Use the I/O threads for reading requests as well as for writing replies.",
+        immutable=True,
+        acts=False,
+    ),
+    _processors("server", "CPUs on which the main thread may run."),
+    _processors("bio", "CPUs on which background threads may run."),
+    _processors("aof_rewrite", "CPUs on which an AOF rewrite may run."),
+    _processors("bgsave", "CPUs on which a background save may run."),
     yes_no("disable-thp", True, "Turn transparent huge pages off.", immutable=True, acts=False),
-    count("socket-mark-id", 0, "Mark on sockets.", high=UINT_MAX, immutable=True, acts=False, since="7.0.0"),
-    text("ignore-warnings", "", "Warnings at start that do not matter.", acts=False),
+    count(
+        "socket-mark-id",
+        0,
+        "Mark on the listening sockets, for routing and firewall rules.",
+        high=UINT_MAX,
+        immutable=True,
+        acts=False,
+        since="7.0.0",
+    ),
+    text("ignore-warnings", "", "Names of startup warnings to suppress.", acts=False),
     changed("io-threads-do-reads", "8.0.0", is_retired=True),
     number(
-        "events-per-io-thread", 2, "Events that wake another I/O thread.", acts=False, since="valkey-8.0.0"
+        "events-per-io-thread",
+        2,
+        "Number of pending network events for each active I/O thread.",
+        acts=False,
+        since="valkey-8.0.0",
     ),
     changed("events-per-io-thread", "valkey-8.1.0", hidden=True),
     changed("events-per-io-thread", "valkey-9.1.0", is_retired=True),

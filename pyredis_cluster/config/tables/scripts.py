@@ -15,7 +15,7 @@ SCRIPTS: Declarations = [
     number(
         "busy-reply-threshold",
         5000,
-        "Milliseconds after which a script that runs on makes others get BUSY.",
+        "Milliseconds that a script may run before other clients get BUSY errors.",
         high=LLONG_MAX,
         alias="lua-time-limit",
         since="7.0.0",

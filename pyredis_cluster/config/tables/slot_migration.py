@@ -24,13 +24,13 @@ class _SignedMemory(Memory):
         return super().parse(words, current) if plain is None else self.bounded(plain)
 
 
-_LAG = "Most unsent bytes with which the source of a slot migration pauses writes."
+_LAG = "Lag in bytes at or below which the source of a slot migration pauses writes for the handover."
 
 SLOT_MIGRATION: Declarations = [
     number(
         "cluster-slot-migration-log-max-len",
         1000,
-        "Migrations that CLUSTER GETSLOTMIGRATIONS lists.",
+        "Maximum number of finished migrations that CLUSTER GETSLOTMIGRATIONS lists.",
         high=INT64_MAX,
         since="valkey-9.0.0",
     ),
@@ -49,7 +49,7 @@ SLOT_MIGRATION: Declarations = [
     number(
         "cluster-slot-migration-max-archived-tasks",
         32,
-        "Ended tasks that CLUSTER MIGRATION STATUS lists.",
+        "Maximum number of finished tasks that CLUSTER MIGRATION STATUS lists.",
         low=1,
         hidden=True,
         since="8.4.0",

@@ -25,18 +25,44 @@ BF_ERROR_RATE: Final = special(
     "bf-error-rate",
     Double(lambda rate: 0 < rate < 1, "above 0 and below 1"),
     0.01,
-    "Error rate of a new Bloom filter.",
+    "Default false-positive rate of a Bloom filter, between 0 and 1.",
     since=_SINCE,
 )
-BF_SIZE: Final = _number("bf-initial-size", 100, "Capacity of a new Bloom filter.", 1, 1 << 20)
-BF_EXPANSION: Final = _number("bf-expansion-factor", 2, "Growth of a Bloom filter; 0 for none.", 0, 1 << 15)
-CF_SIZE: Final = special(
-    "cf-initial-size", _CuckooSize(2, 1 << 20), 1024, "Capacity of a new cuckoo filter.", since=_SINCE
+BF_SIZE: Final = _number("bf-initial-size", 100, "Default capacity of a Bloom filter, in items.", 1, 1 << 20)
+BF_EXPANSION: Final = _number(
+    "bf-expansion-factor",
+    2,
+    "Default factor by which a full Bloom filter grows; 0 prevents growth.",
+    0,
+    1 << 15,
 )
-CF_BUCKET_SIZE: Final = _number("cf-bucket-size", 2, "Items in a bucket of a cuckoo filter.", 1, 255)
-CF_ITERATIONS: Final = _number("cf-max-iterations", 20, "Moves before a cuckoo filter grows.", 1, 65535)
-CF_EXPANSION: Final = _number("cf-expansion-factor", 1, "Growth of a cuckoo filter; 0 for none.", 0, 1 << 15)
-CF_TABLES: Final = _number("cf-max-expansions", 32, "Tables at which a cuckoo filter is full.", 1, 65535)
+CF_SIZE: Final = special(
+    "cf-initial-size",
+    _CuckooSize(2, 1 << 20),
+    1024,
+    "Default capacity of a cuckoo filter, in items.",
+    since=_SINCE,
+)
+CF_BUCKET_SIZE: Final = _number(
+    "cf-bucket-size", 2, "Default number of items in each bucket of a cuckoo filter.", 1, 255
+)
+CF_ITERATIONS: Final = _number(
+    "cf-max-iterations",
+    20,
+    "Default number of items that an insertion may move before a cuckoo filter grows.",
+    1,
+    65535,
+)
+CF_EXPANSION: Final = _number(
+    "cf-expansion-factor",
+    1,
+    "Default factor by which a full cuckoo filter grows; 0 prevents growth.",
+    0,
+    1 << 15,
+)
+CF_TABLES: Final = _number(
+    "cf-max-expansions", 32, "Maximum number of sub-filters in a cuckoo filter.", 1, 65535
+)
 
 DIRECTIVES: Final[Declarations] = [
     *(BF_ERROR_RATE, BF_SIZE, BF_EXPANSION),

@@ -68,75 +68,167 @@ def _fixed(directive: Directive) -> Directive:
 
 OPTIONS: Final = {
     b"DEFAULT_DIALECT": _number(
-        "default-dialect", 1, "Dialect of queries that name none.", 1, HIGHEST_DIALECT
+        "default-dialect", 1, "Dialect of queries without DIALECT.", 1, HIGHEST_DIALECT
     ),
-    b"MINPREFIX": _number("min-prefix", 2, "Fewest characters of a prefix in a query.", 1),
-    b"MINSTEMLEN": _number("min-stem-len", 4, "Fewest characters of a word that is stemmed.", 2),
+    b"MINPREFIX": _number("min-prefix", 2, "Minimum number of characters in a prefix query.", 1),
+    b"MINSTEMLEN": _number("min-stem-len", 4, "Minimum number of characters for a word to be stemmed.", 2),
     b"MAXPREFIXEXPANSIONS": replace(
-        _number("max-prefix-expansions", 200, "Most terms that a pattern stands for.", 1),
+        _number(
+            "max-prefix-expansions", 200, "Maximum number of terms that a prefix or pattern expands to.", 1
+        ),
         alias="search-max-expansions",
         alias_since=REDIS_8,
     ),
-    b"MAXSEARCHRESULTS": _number("max-search-results", 1_000_000, "Most results of FT.SEARCH."),
-    b"MAXAGGREGATERESULTS": _number("max-aggregate-results", INT_MAX, "Most rows of FT.AGGREGATE."),
-    b"CURSOR_MAX_IDLE": _number("cursor-max-idle", 300_000, "Milliseconds that an unused cursor lasts.", 1),
-    b"CURSOR_READ_SIZE": _number("cursor-read-size", 1000, "Rows in a reply of a cursor without COUNT.", 1),
-    b"INDEX_CURSOR_LIMIT": _number("index-cursor-limit", 128, "Most cursors of an index."),
-    b"MIN_PHONETIC_TERM_LEN": _number("min-phonetic-term-len", 3, "Shortest word indexed by sound.", 1),
+    b"MAXSEARCHRESULTS": _number("max-search-results", 1_000_000, "Maximum number of results of FT.SEARCH."),
+    b"MAXAGGREGATERESULTS": _number(
+        "max-aggregate-results", INT_MAX, "Maximum number of rows of FT.AGGREGATE."
+    ),
+    b"CURSOR_MAX_IDLE": _number(
+        "cursor-max-idle", 300_000, "Milliseconds after which an idle query cursor is deleted.", 1
+    ),
+    b"CURSOR_READ_SIZE": _number(
+        "cursor-read-size", 1000, "Number of rows that a cursor returns at a time without COUNT.", 1
+    ),
+    b"INDEX_CURSOR_LIMIT": _number("index-cursor-limit", 128, "Maximum number of open cursors per index."),
+    b"MIN_PHONETIC_TERM_LEN": _number(
+        "min-phonetic-term-len", 3, "Minimum number of characters for a word to be indexed by sound.", 1
+    ),
     b"DEFAULT_SCORER": text(
-        "search-default-scorer", "BM25STD", "Scorer of queries that name none.", check=_scorer, since="8.4.0"
+        "search-default-scorer",
+        "BM25STD",
+        "Scoring function of queries without SCORER.",
+        check=_scorer,
+        since="8.4.0",
     ),
     b"MULTI_TEXT_SLOP": _fixed(
-        _number("multi-text-slop", 100, "Distance between the texts of a JSON array.", 0, 2**32 - 1)
+        _number(
+            "multi-text-slop",
+            100,
+            "Distance in words between the texts of a JSON array, for SLOP.",
+            0,
+            2**32 - 1,
+        )
     ),
     b"TIMEOUT": _stored("timeout", 500, "Time limit of a query in milliseconds; here none is cut short."),
-    b"ON_TIMEOUT": _kept(choice("on-timeout", "return", ("return", "fail"), "What a late query does.")),
+    b"ON_TIMEOUT": _kept(
+        choice(
+            "on-timeout",
+            "return",
+            ("return", "fail"),
+            "Whether a query that times out fails or returns partial results.",
+        )
+    ),
     b"_MAX_FOREGROUND_TIMEOUT_LIMIT": _kept(
-        number("_max-foreground-timeout-limit", 60_000, "Highest timeout without workers.", 0, LLONG_MAX),
+        number(
+            "_max-foreground-timeout-limit",
+            60_000,
+            "Maximum timeout of a query without worker threads, in milliseconds.",
+            0,
+            LLONG_MAX,
+        ),
         "8.10.0",
     ),
-    b"WORKERS": _stored("workers", 0, "Threads for queries.", 0, 8192),
-    b"MIN_OPERATION_WORKERS": _stored("min-operation-workers", 4, "Threads while data is loaded.", 0, 8192),
-    b"WORKERS_PRIORITY_BIAS_THRESHOLD": _fixed(
-        _stored("workers-priority-bias-threshold", 1, "Threads that prefer urgent tasks.")
+    b"WORKERS": _stored("workers", 0, "Number of worker threads for queries.", 0, 8192),
+    b"MIN_OPERATION_WORKERS": _stored(
+        "min-operation-workers", 4, "Number of worker threads for indexing while data is loaded.", 0, 8192
     ),
-    b"SEARCH_THREADS": _fixed(_stored("threads", 20, "Threads for queries over shards.", 1)),
-    b"INDEX_THREADS": _fixed(_stored("index-threads", 8, "Threads for indexing.", 1)),
-    b"CONCURRENT_WRITE_MODE": _switch("concurrent-write-mode", False, "Split texts in threads."),
-    b"CONN_PER_SHARD": _stored("conn-per-shard", 0, "Connections to each shard."),
-    b"CURSOR_REPLY_THRESHOLD": _stored("cursor-reply-threshold", 1, "When to read on from the shards.", 1),
+    b"WORKERS_PRIORITY_BIAS_THRESHOLD": _fixed(
+        _stored("workers-priority-bias-threshold", 1, "Number of worker threads that prefer urgent tasks.")
+    ),
+    b"SEARCH_THREADS": _fixed(_stored("threads", 20, "Number of threads for queries across shards.", 1)),
+    b"INDEX_THREADS": _fixed(_stored("index-threads", 8, "Number of threads for indexing.", 1)),
+    b"CONCURRENT_WRITE_MODE": _switch(
+        "concurrent-write-mode", False, "Split documents into words in several threads."
+    ),
+    b"CONN_PER_SHARD": _stored("conn-per-shard", 0, "Number of connections to each shard for queries."),
+    b"CURSOR_REPLY_THRESHOLD": _stored(
+        "cursor-reply-threshold",
+        1,
+        "Number of buffered replies at which a cursor asks the shards for more.",
+        1,
+    ),
     b"TOPOLOGY_VALIDATION_TIMEOUT": _stored(
         "topology-validation-timeout", 30_000, "Milliseconds to wait for connections to all shards."
     ),
-    b"BG_INDEX_SLEEP_GAP": _fixed(_stored("bg-index-sleep-gap", 100, "Steps of indexing between pauses.", 1)),
+    b"BG_INDEX_SLEEP_GAP": _fixed(
+        _stored("bg-index-sleep-gap", 100, "Number of steps between the pauses of background indexing.", 1)
+    ),
     b"BG_INDEX_SLEEP_DURATION_US": _fixed(
-        _kept(number("bg-index-sleep-duration-us", 1, "Microseconds of such a pause.", 1, 999_999), "8.8.0")
+        _kept(
+            number(
+                "bg-index-sleep-duration-us",
+                1,
+                "Duration of each pause of background indexing, in microseconds.",
+                1,
+                999_999,
+            ),
+            "8.8.0",
+        )
     ),
-    b"NOGC": _fixed(_switch("no-gc", False, "Turn the garbage collector off.")),
-    b"GCSCANSIZE": _stored("gc-scan-size", 100, "Documents for each run of the garbage collector.", 1),
-    b"FORK_GC_RUN_INTERVAL": _stored("fork-gc-run-interval", 30, "Seconds between such runs.", 1),
-    b"FORK_GC_RETRY_INTERVAL": _stored("fork-gc-retry-interval", 5, "Seconds after a failed run.", 1),
-    b"FORK_GC_CLEAN_THRESHOLD": _stored("fork-gc-clean-threshold", 100, "Deletions that cause such a run."),
-    b"FORKGC_SLEEP_BEFORE_EXIT": _stored("fork-gc-sleep-before-exit", 0, "Seconds of rest after a run."),
+    b"NOGC": _fixed(_switch("no-gc", False, "Turn off the garbage collection of indexes.")),
+    b"GCSCANSIZE": _stored(
+        "gc-scan-size", 100, "Number of documents in each step of an index's garbage collection.", 1
+    ),
+    b"FORK_GC_RUN_INTERVAL": _stored(
+        "fork-gc-run-interval", 30, "Seconds between garbage collections of an index.", 1
+    ),
+    b"FORK_GC_RETRY_INTERVAL": _stored(
+        "fork-gc-retry-interval", 5, "Seconds before a failed garbage collection of an index is retried.", 1
+    ),
+    b"FORK_GC_CLEAN_THRESHOLD": _stored(
+        "fork-gc-clean-threshold",
+        100,
+        "Number of deleted documents that an index needs for a garbage collection.",
+    ),
+    b"FORKGC_SLEEP_BEFORE_EXIT": _stored(
+        "fork-gc-sleep-before-exit", 0, "Seconds that the garbage collector's process waits before it exits."
+    ),
     b"_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": _switch(
-        "fork-gc-clean-numeric-empty-nodes", True, "A run also cleans the trees of numbers."
+        "fork-gc-clean-numeric-empty-nodes",
+        True,
+        "Let garbage collection remove empty nodes from numeric indexes.",
     ),
-    b"MAXDOCTABLESIZE": _fixed(_stored("max-doctablesize", 1_000_000, "Buckets of a table of documents.", 1)),
-    b"NO_MEM_POOLS": _fixed(_switch("no-mem-pools", False, "Allocate memory without pools.")),
-    b"PARTIAL_INDEXED_DOCS": _fixed(_switch("partial-indexed-docs", False, "Skip writes to other fields.")),
-    b"RAW_DOCID_ENCODING": _fixed(_switch("raw-docid-encoding", False, "Do not compress document numbers.")),
-    b"UNION_ITERATOR_HEAP": _stored("union-iterator-heap", 20, "Choices from which a union uses a heap.", 1),
-    b"TIERED_HNSW_BUFFER_LIMIT": _fixed(_stored("tiered-hnsw-buffer-limit", 1024, "Most waiting vectors.")),
-    b"VSS_MAX_RESIZE": _stored("vss-max-resize", 0, "Most bytes by which an index of vectors grows at once."),
-    b"EXTLOAD": _fixed(_kept(optional("ext-load", "A library with extensions; here it is not loaded."))),
-    b"FRISOINI": _fixed(_kept(optional("friso-ini", "A dictionary for Chinese, which is refused here."))),
+    b"MAXDOCTABLESIZE": _fixed(
+        _stored(
+            "max-doctablesize", 1_000_000, "Maximum number of buckets in an index's table of documents.", 1
+        )
+    ),
+    b"NO_MEM_POOLS": _fixed(_switch("no-mem-pools", False, "Turn off the memory pools of Search.")),
+    b"PARTIAL_INDEXED_DOCS": _fixed(
+        _switch("partial-indexed-docs", False, "Do not reindex a hash if no indexed field has changed.")
+    ),
+    b"RAW_DOCID_ENCODING": _fixed(
+        _switch("raw-docid-encoding", False, "Store document ids uncompressed in indexes.")
+    ),
+    b"UNION_ITERATOR_HEAP": _stored(
+        "union-iterator-heap", 20, "Number of alternatives above which a union in a query uses a heap.", 1
+    ),
+    b"TIERED_HNSW_BUFFER_LIMIT": _fixed(
+        _stored("tiered-hnsw-buffer-limit", 1024, "Maximum number of vectors waiting to enter an HNSW index.")
+    ),
+    b"VSS_MAX_RESIZE": _stored(
+        "vss-max-resize", 0, "Maximum number of bytes by which a vector index grows at once."
+    ),
+    b"EXTLOAD": _fixed(
+        _kept(optional("ext-load", "Path of a library with Search extensions; here it is not loaded."))
+    ),
+    b"FRISOINI": _fixed(
+        _kept(optional("friso-ini", "Configuration file for indexing Chinese, which is not supported here."))
+    ),
     b"UPGRADE_INDEX": _fixed(
-        _kept(special("upgrade-index", _Words(vanishes=True), "", "The definition for an index of Search 1."))
+        _kept(
+            special(
+                "upgrade-index",
+                _Words(vanishes=True),
+                "",
+                "Definition with which to upgrade an index of Search 1.",
+            )
+        )
     ),
     b"SEARCH_IO_THREADS": number(
         "search-io-threads",
         1,
-        "Threads that talk to the shards.",
+        "Number of threads that exchange queries and results with the shards.",
         1,
         256,
         since="8.4.0",
@@ -144,19 +236,37 @@ OPTIONS: Final = {
         acts=False,
     ),
     b"ON_OOM": _kept(
-        choice("on-oom", "return", ("ignore", "return", "fail"), "A query out of memory."), "8.4.0"
+        choice(
+            "on-oom",
+            "return",
+            ("ignore", "return", "fail"),
+            "What a query does when the server runs out of memory.",
+        ),
+        "8.4.0",
     ),
     b"ENABLE_UNSTABLE_FEATURES": yes_no(
-        "search-enable-unstable-features", False, "Allow the COLLECT reducer.", since=REDIS_8
+        "search-enable-unstable-features", False, "Allow the COLLECT reducer in aggregations.", since=REDIS_8
     ),
-    b"_NUMERIC_COMPRESS": _switch("_numeric-compress", False, "Store numbers in single precision."),
-    b"_NUMERIC_RANGES_PARENTS": _stored("_numeric-ranges-parents", 0, "Levels that keep their ranges.", 0, 2),
-    b"_FREE_RESOURCE_ON_THREAD": _switch("_free-resource-on-thread", True, "Free indexes in a thread."),
+    b"_NUMERIC_COMPRESS": _switch("_numeric-compress", False, "Store indexed numbers in single precision."),
+    b"_NUMERIC_RANGES_PARENTS": _stored(
+        "_numeric-ranges-parents",
+        0,
+        "Number of levels above the leaves that keep their ranges in a numeric index.",
+        0,
+        2,
+    ),
+    b"_FREE_RESOURCE_ON_THREAD": _switch(
+        "_free-resource-on-thread", True, "Free dropped indexes in a background thread."
+    ),
     b"_PRINT_PROFILE_CLOCK": _switch("_print-profile-clock", True, "Show times in FT.PROFILE."),
     b"_PRIORITIZE_INTERSECT_UNION_CHILDREN": _switch(
-        "_prioritize-intersect-union-children", False, "Try large unions last."
+        "_prioritize-intersect-union-children",
+        False,
+        "Evaluate large unions last when a query intersects conditions.",
     ),
-    b"GC_POLICY": _fixed(_kept(choice("gc-policy", "fork", ("fork", "default"), "The garbage collector."))),
+    b"GC_POLICY": _fixed(
+        _kept(choice("gc-policy", "fork", ("fork", "default"), "Kind of garbage collector for indexes."))
+    ),
 }
 """The declaration of each option, by its name in FT.CONFIG and in the arguments of `loadmodule`."""
 ALIASES: Final = {

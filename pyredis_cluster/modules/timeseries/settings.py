@@ -53,30 +53,46 @@ class _ChunkSize(Number):
 
 
 CHUNK_SIZE: Final = special(
-    "ts-chunk-size-bytes", _ChunkSize(48, 1 << 20), 4096, "CHUNK_SIZE of a new series.", since=_SINCE
+    "ts-chunk-size-bytes",
+    _ChunkSize(48, 1 << 20),
+    4096,
+    "Default chunk size of a time series, in bytes.",
+    since=_SINCE,
 )
-RETENTION: Final = number("ts-retention-policy", 0, "RETENTION of a new series.", 0, LLONG_MAX, since=_SINCE)
+RETENTION: Final = number(
+    "ts-retention-policy",
+    0,
+    "Default retention of a time series, in milliseconds; 0 means forever.",
+    0,
+    LLONG_MAX,
+    since=_SINCE,
+)
 DUPLICATE_POLICY: Final = choice(
     "ts-duplicate-policy",
     "block",
     ("block", "first", "last", "min", "max", "sum"),
-    "DUPLICATE_POLICY of a new series.",
+    "Default policy for a sample whose timestamp is already in the time series.",
     since=_SINCE,
 )
 IGNORED_INTERVAL: Final = number(
-    "ts-ignore-max-time-diff", 0, "First limit of IGNORE of a new series.", 0, LLONG_MAX, since=_SINCE
+    "ts-ignore-max-time-diff",
+    0,
+    "Default time difference, in milliseconds, up to which IGNORE drops a similar sample.",
+    0,
+    LLONG_MAX,
+    since=_SINCE,
 )
 IGNORED_CHANGE: Final = special(
     "ts-ignore-max-val-diff",
     Double(lambda change: change >= 0, "at least 0"),
     0.0,
-    "Second limit of IGNORE of a new series.",
+    "Default difference in value up to which IGNORE drops a similar sample.",
     since=_SINCE,
 )
 COMPACTION_POLICY: Final = text(
     "ts-compaction-policy",
     "",
-    "Rules of a series that TS.ADD, TS.INCRBY or TS.DECRBY creates.",
+    "Compaction rules for a time series that TS.ADD, TS.INCRBY or TS.DECRBY creates.",
     check=_check_rules,
     since=_SINCE,
 )
@@ -84,11 +100,18 @@ ENCODING: Final = choice(
     "ts-encoding",
     "compressed",
     ("compressed", "uncompressed"),
-    "ENCODING of such compactions.",
+    "Encoding of the time series that `ts-compaction-policy` creates.",
     since=_SINCE,
 )
 _THREADS: Final = number(
-    "ts-num-threads", 3, "Threads for queries over shards.", 1, 16, since=_SINCE, immutable=True, acts=False
+    "ts-num-threads",
+    3,
+    "Number of threads for time series queries across shards.",
+    1,
+    16,
+    since=_SINCE,
+    immutable=True,
+    acts=False,
 )
 
 _OF_DIRECTIVES: Final = {
