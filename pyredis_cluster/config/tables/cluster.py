@@ -165,7 +165,8 @@ CLUSTER: Declarations = [
     number(
         "cluster-replica-validity-factor",
         10,
-        "Maximum age of a replica's data for an automatic failover, in node timeouts; 0 means no limit.",
+        "Maximum age of a replica's data for an automatic failover, in node timeouts, on top of "
+        "`repl-ping-replica-period`; 0 means no limit.",
         alias="cluster-slave-validity-factor",
     ),
     yes_no(

@@ -70,8 +70,8 @@ OPTIONS: Final = {
     b"DEFAULT_DIALECT": _number(
         "default-dialect", 1, "Dialect of queries without DIALECT.", 1, HIGHEST_DIALECT
     ),
-    b"MINPREFIX": _number("min-prefix", 2, "Minimum number of characters in a prefix query.", 1),
-    b"MINSTEMLEN": _number("min-stem-len", 4, "Minimum number of characters for a word to be stemmed.", 2),
+    b"MINPREFIX": _number("min-prefix", 2, "Minimum length of a prefix in a query, in bytes.", 1),
+    b"MINSTEMLEN": _number("min-stem-len", 4, "Minimum length in bytes for a word to be stemmed.", 2),
     b"MAXPREFIXEXPANSIONS": replace(
         _number(
             "max-prefix-expansions", 200, "Maximum number of terms that a prefix or pattern expands to.", 1
@@ -91,7 +91,7 @@ OPTIONS: Final = {
     ),
     b"INDEX_CURSOR_LIMIT": _number("index-cursor-limit", 128, "Maximum number of open cursors per index."),
     b"MIN_PHONETIC_TERM_LEN": _number(
-        "min-phonetic-term-len", 3, "Minimum number of characters for a word to be indexed by sound.", 1
+        "min-phonetic-term-len", 3, "Minimum length in bytes for a word to be indexed by sound.", 1
     ),
     b"DEFAULT_SCORER": text(
         "search-default-scorer",
