@@ -1,0 +1,57 @@
+"""The results of the strict fault runs of one test."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from pyredis_cluster.finders.plan.choice import Choice
+from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, Point
+from pyredis_cluster.finders.record.failures import Failure, Verdict
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.report.results import ReportedRun, Tally
+
+
+@dataclass(kw_only=True)
+class FailedRun(ReportedRun):
+    """A run that has failed with a fault. `condition` describes that fault."""
+
+    condition: str
+    failure: Failure
+    run: Run
+
+
+@dataclass(kw_only=True)
+class StrictResults(Tally):
+    """The test has `point_count` injection points, of which the plan has `planned_count`."""
+
+    choice: Choice
+    normal_run: Run
+    point_count: int
+    planned_count: int
+    possible_kinds: list[str]
+    most_hangs: int
+    """The number of timeouts after which a kind of fault may be left out."""
+    failed_runs: list[FailedRun] = field(default_factory=list)
+    passed: list[Point] = field(default_factory=list)
+    allowed_count: int = 0
+    """The number of runs that have ended with an allowed error."""
+    is_unsteady: bool = False
+    """Whether the order of the requests has differed between runs."""
+    control_failure: Failure | None = None
+    """How the test has failed when it was repeated without a fault."""
+
+    @property
+    def has_tried_nothing(self) -> bool:
+        """Whether no fault was injected, unless the budget or a client's WAIT is the reason."""
+        if self.tried or self.choice.budget == 0:
+            return False
+        return WAITS_FOR_REPLICA.reason not in self.not_reached
+
+    def failure_groups(self) -> list[list[FailedRun]]:
+        """The failed runs in groups of equal failures, with the worst verdict first."""
+        groups: dict[str, list[FailedRun]] = {}
+        for verdict in Verdict:
+            for failed in self.failed_runs:
+                if failed.failure.verdict is verdict:
+                    groups.setdefault(failed.group, []).append(failed)
+        return list(groups.values())

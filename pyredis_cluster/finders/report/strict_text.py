@@ -1,0 +1,88 @@
+"""The text report of the strict fault runs."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.points import DIFFERING, Point
+from pyredis_cluster.finders.record.failures import Failure
+from pyredis_cluster.finders.record.runs import Run
+from pyredis_cluster.finders.report.strict_results import FailedRun, StrictResults
+from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, listener_text, quoted
+from pyredis_cluster.finders.report.timeline import short_story
+
+_MOST_LISTED: Final = 5
+_UNREPEATABLE: Final = (
+    "It also fails when it is repeated without a fault, so the runs with faults prove nothing. Does it keep"
+    " state outside of Redis and its fixtures?"
+)
+
+
+def strict_text(results: StrictResults, replay: Callable[[Point], str], notes: Sequence[str]) -> str:
+    """Each distinct failure, the `notes` and the summary; or else why the test could not be checked."""
+    if results.control_failure is not None:
+        return "\n".join([_UNREPEATABLE, *_failure_lines(results.control_failure, results.normal_run)])
+    if not results.point_count:
+        kinds = ", ".join(results.choice.kinds)
+        hints = notes if results.normal_run.requests else [NO_REQUESTS]
+        return "\n".join([f"None of these faults applies to any request: {kinds}.", *hints])
+    if results.has_tried_nothing and DIFFERING.reason in results.not_reached:
+        notes = [CACHED_RESULTS, *notes]
+    paragraphs = ["\n".join(_group_lines(group, results, replay)) for group in results.failure_groups()]
+    if notes:
+        paragraphs.append("\n".join(notes))
+    return "\n\n".join([*paragraphs, strict_summary(results)])
+
+
+def strict_summary(results: StrictResults) -> str:
+    """One line with the numbers of points that were tried, have failed, and were not reached."""
+    requests = counted(len(results.normal_run.requests), "request")
+    tried = f"{results.tried} of {counted(results.point_count, 'point')} tried in {requests}"
+    if results.planned_count < results.point_count:
+        tried += f" (a sample of {results.planned_count} with seed {results.choice.seed})"
+    parts = [tried, f"{len(results.failed_runs)} failed"]
+    if results.allowed_count:
+        parts.append(f"{results.allowed_count} ended with an allowed error")
+    for reason, count in results.not_reached.items():
+        parts.append(f"{count} not reached, because {reason}")
+    if results.control_failure is None:  # Otherwise timeouts are not the reason for leaving points out.
+        for kind, count in results.left_out.items():
+            parts.append(f"{count} of {kind} left out after {results.most_hangs} timeouts")
+    return "; ".join(parts)
+
+
+def _group_lines(
+    group: list[FailedRun], results: StrictResults, replay: Callable[[Point], str]
+) -> Iterator[str]:
+    """The lines for a group of equal failures: the first in full, the others in one line each."""
+    first, *others = group
+    yield f"fails {first.condition}"
+    if first.is_flaky:
+        yield "  flaky: it passed when this run was repeated"
+    yield from _failure_lines(first.failure, first.run)
+    for listener in first.run.injection.listeners[:_MOST_LISTED]:
+        yield f"  {listener_text(listener)}"
+    if timeline := short_story(first.run.injection.events):
+        yield "  timeline:"
+        yield from (f"  {line}" for line in timeline)
+    yield f"  replay: {replay(_point_to_replay(first, results))}"
+    for other in others[:_MOST_LISTED]:
+        yield f"  and in the same way {other.condition} [{_point_to_replay(other, results)}]"
+    if len(others) > _MOST_LISTED:
+        yield f"  and at {counted(len(others) - _MOST_LISTED, 'more point')}"
+
+
+def _point_to_replay(failed: FailedRun, results: StrictResults) -> Point:
+    """The point of a run. It needs its exact name if the order of the requests varies."""
+    point = failed.run.injection.point
+    assert point is not None
+    return point.with_exact_name() if results.is_unsteady else point
+
+
+def _failure_lines(failure: Failure, run: Run) -> Iterator[str]:
+    place = f" at {failure.line}" if failure.line else ""
+    yield f"  {failure.verdict.value}{place}:"
+    yield textwrap.indent(quoted(run, failure.text), "    ")
