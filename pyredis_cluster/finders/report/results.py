@@ -6,7 +6,7 @@ import traceback
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.finders.points import Obstacle
 
@@ -54,9 +54,18 @@ class MatchedRun(ReportedRun):
     story: list[str]
     advice: str
     effort: list[int]
-    """A report shows the case of a finding that takes the least effort to understand."""
+    """A report shows the run of a finding that takes the least effort to understand."""
     shows_in_test: bool
     """Whether one run with the fault shows the bug as the failure of the test."""
+
+
+class MissedFault(NamedTuple):
+    """A kind of fault that was not tried in a function, or in a pair of functions."""
+
+    function: str
+    kind: str
+    reason: str
+    advice: str
 
 
 @dataclass
@@ -69,22 +78,26 @@ class Tally:
     checked: set[tuple[str, str]] = field(default_factory=set)
     """The functions that have met a fault, each with its kind."""
     skipped: set[tuple[str, str, str, str]] = field(default_factory=set)
-    """Those that have missed one, each with its kind, the reason and the advice."""
+    """The fields of each `MissedFault`, as plain tuples for xdist."""
 
     def skip(self, functions: Iterable[str], kind: str, obstacle: Obstacle) -> None:
-        """Note that a fault was not tried in these functions."""
+        """Note that a fault was not tried in these functions, if there is advice on the obstacle."""
+        if not obstacle.advice:
+            return
         reason = obstacle.reason.removeprefix("because ")
-        self.skipped.update((each, kind, reason, obstacle.advice) for each in functions if obstacle.advice)
+        for function in functions:
+            self.skipped.add((function, kind, reason, obstacle.advice))
 
     @property
-    def unchecked(self) -> list[tuple[str, str, str, str]]:
-        """The entries of `skipped` that no other run has made up for."""
-        return sorted(each for each in self.skipped if each[:2] not in self.checked)
+    def unchecked(self) -> list[MissedFault]:
+        """The skipped faults whose kind no other run has tried in the same function."""
+        skipped = [MissedFault(*fields) for fields in self.skipped]
+        return sorted(missed for missed in skipped if (missed.function, missed.kind) not in self.checked)
 
 
 @dataclass
 class Results(Tally):
-    """The numbers and cases of a search. `retries` of the `breaks` of connections led to a retry.
+    """The counts and matched runs of a search. `retries` of the `breaks` of connections led to a retry.
 
     `not_passed` counts the tests that have sent requests, but were left out after their first run, and
     `excluded` those that a marker leaves out.
@@ -119,13 +132,12 @@ class Results(Tally):
 
     def abort(self, error: Exception) -> None:
         """Count the remaining points as left out because our own code has raised `error`."""
-        lines = traceback.format_exception(error)
-        self.errors.append(
-            "".join(["An error in pyredis-cluster has stopped the search:\n", *lines]).rstrip()
-        )
+        trace = "".join(traceback.format_exception(error)).rstrip()
+        self.errors.append(f"An error in pyredis-cluster has stopped the search:\n{trace}")
         self._leave_out_rest("after the error")
 
     def _leave_out_rest(self, reason: str) -> None:
+        """Count the remaining points as left out: at least one, since the plan may be incomplete."""
         done = self.tried + self.not_reached.total() + self.left_out.total()
         self.left_out[reason] = max(self.points - done, 1)
 
@@ -136,15 +148,20 @@ class Results(Tally):
 
     def export(self) -> dict[str, Any]:
         """All fields, for `merge` in another process."""
-        counts = {"not_reached": dict(self.not_reached), "left_out": dict(self.left_out)}
-        return vars(self) | counts | {"matched_runs": list(map(asdict, self.matched_runs))}
+        return {
+            **vars(self),
+            "not_reached": dict(self.not_reached),
+            "left_out": dict(self.left_out),
+            "matched_runs": [asdict(matched) for matched in self.matched_runs],
+        }
 
     def merge(self, exported: dict[str, Any]) -> None:
         """Add the result of `export`."""
-        for name, value in (
-            exported | {"matched_runs": [MatchedRun(**each) for each in exported["matched_runs"]]}
-        ).items():
-            if isinstance(own := getattr(self, name), Counter | set):
-                own.update(value)
-            else:
-                setattr(self, name, own + value)
+        for name, value in exported.items():
+            current = getattr(self, name)
+            if name == "matched_runs":
+                self.matched_runs = current + [MatchedRun(**fields) for fields in value]
+            elif isinstance(current, Counter | set):
+                current.update(value)
+            else:  # a number or a list
+                setattr(self, name, current + value)

@@ -32,12 +32,16 @@ class Functions(NamedTuple):
         """A function is partly checked if it has met a fault, but has missed a kind or a pair."""
         tried = results.functions & {function for function, _ in results.checked}
         missed: set[str] = set()
-        for name, *_ in results.unchecked:
-            if pair := _PAIR.fullmatch(name):
+        for fault in results.unchecked:
+            if pair := _PAIR.fullmatch(fault.function):
                 missed.update(pair.groups())
             else:
-                missed.add(name)
-        return cls(sorted(tried - missed), sorted(tried & missed), sorted(results.functions - tried))
+                missed.add(fault.function)
+        return cls(
+            checked=sorted(tried - missed),
+            partly_checked=sorted(tried & missed),
+            not_checked=sorted(results.functions - tried),
+        )
 
     def __str__(self) -> str:
         tried = len(self.checked) + len(self.partly_checked)
@@ -79,18 +83,13 @@ def full_listing(results: Results) -> Iterator[str]:
         yield from (f"  {name}" for name in sorted(unexplained))
 
 
-def short_listing(results: Results, option: str) -> Iterator[str]:
-    """Yield one line for each of the main reasons. `option` is how the user gets the rest."""
+def short_listing(results: Results) -> Iterator[str]:
+    """Yield one line for each of the main reasons why points were not reached or functions not checked."""
     gaps = _varied_first(_gaps_in(results))
-    reasons = {gap.reason for gap in gaps}
-    others = [each for each in results.not_reached.most_common() if each[0] not in reasons]
-    for reason, count in others[:_MOST_REASONS]:
-        yield _not_reached_line(_shortened(reason), count)
-    if rest := others[_MOST_REASONS:]:
-        yield f"{sum(count for _, count in rest)} not reached for other reasons ({option} lists them)."
+    yield from _short_not_reached_lines(results, except_for={gap.reason for gap in gaps})
     if not gaps:
         return
-    yield f"Not checked ({option} lists all functions, and what you can do):"
+    yield "Not checked (-v lists all functions, and what you can do):"
     # Only variants of a reason are cut, so that a rare reason is never hidden.
     shown = max(_MOST_REASONS, len({_wording_of(gap) for gap in gaps}))
     for gap in gaps[:shown]:
@@ -99,12 +98,23 @@ def short_listing(results: Results, option: str) -> Iterator[str]:
         yield f"  and {counted(len(gaps) - shown, 'similar reason')}"
 
 
+def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Iterator[str]:
+    """Yield a line for each of the most common reasons, and one for all others."""
+    counts = results.not_reached
+    reasons = [reason for reason, _ in counts.most_common() if reason not in except_for]
+    for reason in reasons[:_MOST_REASONS]:
+        yield _not_reached_line(_shortened(reason), counts[reason])
+    if rare_reasons := reasons[_MOST_REASONS:]:
+        total = sum(counts[reason] for reason in rare_reasons)
+        yield f"{total} not reached for other reasons (-v lists them)."
+
+
 def _not_reached_line(reason: str, count: int) -> str:
     return f"{count} not reached, because {reason}."
 
 
 def _gaps_in(results: Results) -> list[_Gap]:
-    """The gaps, those with the most functions first."""
+    """Group the missed faults by reason and advice. The gaps with the most functions come first."""
     gaps: dict[tuple[str, str], _Gap] = {}
     for name, kind, reason, advice in results.unchecked:
         gap = gaps.setdefault((reason, advice), _Gap(reason, advice))
@@ -125,6 +135,7 @@ def _varied_first(gaps: list[_Gap]) -> list[_Gap]:
 
 
 def _wording_of(gap: _Gap) -> str:
+    """The reason of a gap, without its addresses and file names."""
     return _ADDRESS_OR_NAME.sub("", gap.reason)
 
 

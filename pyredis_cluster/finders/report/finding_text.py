@@ -1,0 +1,160 @@
+"""Describes one finding of a search, in full or in one line."""
+
+from __future__ import annotations
+
+import textwrap
+from dataclasses import dataclass
+from typing import Final
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.report.findings import Finding, Replay
+from pyredis_cluster.finders.report.results import MatchedRun
+
+_MOST_LINES: Final = 6
+_MOST_LISTED: Final = 8
+_WIDTH: Final = 200
+_HEADLINE_WIDTH: Final = 100
+_LABEL_WIDTH: Final = 11
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Style:
+    """The options that shape the text. `for_run` is true under `run`, and false under pytest."""
+
+    for_run: bool
+    is_verbose: bool
+
+    def abridged(self, texts: list[str]) -> list[str]:
+        """The first few texts and the number of the others. A verbose report has all texts."""
+        if self.is_verbose or len(texts) <= _MOST_LISTED:
+            return texts
+        return [*texts[:_MOST_LISTED], f"and {len(texts) - _MOST_LISTED} more"]
+
+
+def heading_of(finding: Finding) -> str:
+    """The level and rule of a finding, with its site. A general rule has its cause instead, if any."""
+    example = finding.example
+    rule = finding.rule
+    heading = f"{example.level} {rule.name}: {rule.title}"
+    if rule.is_general:
+        cause = example.group.removeprefix(rule.name).strip()
+        return f"{heading} with {cause}" if cause else heading
+    if example.function:
+        return f"{heading} at {example.site}, in {example.function}"
+    return f"{heading} at {example.site}"
+
+
+def one_line_text(finding: Finding, style: Style) -> str:
+    """The heading and first site of a general finding, and the error if any of its runs has failed."""
+    first_site, *other_sites = finding.sites
+    line = f"{heading_of(finding)}, at {first_site}"
+    if other_sites:
+        line += f" and {len(other_sites)} more"
+    headline = _failure_headline(finding)
+    if not headline:
+        return line
+    if style.for_run:
+        return f"{line}; failure: {headline}"
+    return f"{line}; a test fails: {headline}"
+
+
+def _failure_headline(finding: Finding) -> str:
+    """The first error of a finding's runs in one line; empty if they have all passed."""
+    if failed_runs := _one_run_per_exception_class(finding):
+        first, *others = failed_runs
+        headline = _cut(first.exception, _HEADLINE_WIDTH)
+        if others:
+            headline += f" (and {counted(len(others), 'other error')})"
+        return headline
+    for matched in finding.runs:
+        if matched.text:
+            # The text for a command ends with the line of its error, and then its exit code or time limit.
+            last_lines = matched.text.splitlines()[-2:]
+            return " ".join(_cut(line.strip(), _HEADLINE_WIDTH) for line in last_lines)
+    return ""
+
+
+def full_text(finding: Finding, style: Style, replay: Replay) -> str:
+    """The heading of a finding, and a labelled row for each of its details."""
+    rows = _general_rows(finding, style) if finding.rule.is_general else _site_rows(finding, style)
+    rows["fix"] = finding.example.advice
+    rows["replay"] = replay(finding.example)
+    lines = [_labelled(label, text) for label, text in rows.items() if text]
+    return "\n".join([heading_of(finding), *lines])
+
+
+def _general_rows(finding: Finding, style: Style) -> dict[str, str]:
+    """The labels and texts for a finding that concerns no particular line."""
+    example = finding.example
+    rows = {
+        "at": ", ".join(style.abridged(finding.sites)),
+        "example": example.condition,
+        "then": "\n".join(example.seen),
+    }
+    if style.for_run:
+        rows["output"] = _failure_text(example)
+    else:
+        # The example must not hide another class of exception.
+        failed_runs = _one_run_per_exception_class(finding)
+        exceptions = [f"{matched.exception[:_WIDTH]} ({matched.site})" for matched in failed_runs]
+        rows["test"] = "\n".join(style.abridged(exceptions))
+    return rows
+
+
+def _site_rows(finding: Finding, style: Style) -> dict[str, str]:
+    """The labels and texts for a finding whose heading names its site."""
+    example = finding.example
+    failure_label = "output" if style.for_run else "test"
+    return {
+        "when": example.condition.removeprefix("when "),
+        "then": "\n".join(example.seen),
+        failure_label: _failure_text(example),
+        "events": "\n".join(_without_middle(_events_of(example))),
+        "also at": ", ".join(style.abridged(finding.sites[1:])),
+    }
+
+
+def _one_run_per_exception_class(finding: Finding) -> list[MatchedRun]:
+    """The first run with each class of exception. The classes are ordered by their last run."""
+    first_runs: dict[str, MatchedRun] = {}
+    for matched in reversed(finding.runs):
+        if matched.exception:
+            exception_class, _, _ = matched.exception.partition(":")
+            first_runs[exception_class] = matched
+    return list(reversed(first_runs.values()))
+
+
+def _labelled(label: str, text: str) -> str:
+    """Indent a text, and put the label into the margin of its first line."""
+    indented = textwrap.indent(text, " " * _LABEL_WIDTH)
+    return f"  {label}:".ljust(_LABEL_WIDTH) + indented[_LABEL_WIDTH:]
+
+
+def _events_of(matched: MatchedRun) -> list[str]:
+    """The lines for the servers' events after the fault."""
+    if matched.point.startswith(Fault.OUTAGE.kind):
+        return []  # Their times would mislead, because the client's pauses were skipped.
+    events = matched.story[1:]  # The first is the request, which the condition already shows.
+    return [line.strip() for line in events if not line.endswith(" is stopped")]
+
+
+def _failure_text(matched: MatchedRun) -> str:
+    """The line at which a run has failed, and an excerpt of its error or output."""
+    lines = [_cut(line, _WIDTH) for line in _without_middle(matched.text.splitlines())]
+    if matched.line:
+        lines.insert(0, f"fails at {matched.line}")
+    return "\n".join(lines)
+
+
+def _without_middle(lines: list[str]) -> list[str]:
+    """At most `_MOST_LINES` lines, with dots in place of the others."""
+    if len(lines) <= _MOST_LINES:
+        return lines
+    head_count = _MOST_LINES // 2
+    tail_count = _MOST_LINES - head_count - 1
+    return [*lines[:head_count], "...", *lines[-tail_count:]]
+
+
+def _cut(line: str, width: int) -> str:
+    return line if len(line) <= width else f"{line[:width]}..."

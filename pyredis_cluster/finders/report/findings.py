@@ -1,0 +1,82 @@
+"""Groups the matched runs of a search into findings."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+from pyredis_cluster.finders.judge.rules import RULES
+from pyredis_cluster.finders.judge.rules.rule import Level, Rule
+from pyredis_cluster.finders.report.results import MatchedRun
+
+Replay = Callable[[MatchedRun], str]
+"""Returns the instruction with which the user repeats a run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """The matched runs with one cause, beginning with the best example."""
+
+    runs: list[MatchedRun]
+
+    @property
+    def example(self) -> MatchedRun:
+        """The run that the report shows."""
+        return self.runs[0]
+
+    @property
+    def rule(self) -> Rule:
+        """The rule that has matched the runs."""
+        return RULES[self.example.rule]
+
+    @property
+    def sites(self) -> list[str]:
+        """The distinct sites and call sites of all runs, beginning with the site of the example."""
+        sites = []
+        for matched in self.runs:
+            sites += [matched.site, matched.call_site]
+        return list(dict.fromkeys(sites))
+
+
+class Findings:
+    """The findings of a search, which are `new`, `flaky`, `known`, `ignored` or `dismissed`."""
+
+    def __init__(self, matched_runs: Sequence[MatchedRun]) -> None:
+        self.ignored = _grouped(run for run in matched_runs if run.is_ignored)
+        valid_runs = [run for run in matched_runs if not (run.is_void or run.is_ignored)]
+
+        self.dismissed_runs = [run for run in valid_runs if run.level == Level.DISMISSED.value]
+        self.dismissed = _grouped(self.dismissed_runs)
+
+        self.reported_runs = [run for run in valid_runs if run.level != Level.DISMISSED.value]
+        """The runs with an error or a warning. An updated baseline lists all of them."""
+        self.known = _grouped(run for run in self.reported_runs if run.is_known)
+
+        new_runs = [run for run in self.reported_runs if not run.is_known]
+        self.new = _grouped(run for run in new_runs if not run.is_flaky)
+        self.failing = [finding for finding in self.new if finding.example.fails]
+
+        # A flaky run adds nothing if another run has confirmed the same cause.
+        failing_groups = {finding.example.group for finding in self.failing}
+        self.flaky = _grouped(run for run in new_runs if run.is_flaky and run.group not in failing_groups)
+
+
+def _grouped(matched_runs: Iterable[MatchedRun]) -> list[Finding]:
+    """One finding for each `group` of the runs, sorted by level, rule and site."""
+    groups: dict[str, list[MatchedRun]] = {}
+    for matched in sorted(matched_runs, key=_rank_as_example):
+        groups.setdefault(matched.group, []).append(matched)
+    return sorted(map(Finding, groups.values()), key=_position_in_report)
+
+
+def _rank_as_example(matched: MatchedRun) -> tuple[str, bool, bool, list[int]]:
+    """A sort key that prefers errors, then failing runs, then confirmed ones, and then simple ones."""
+    return matched.level, not matched.fails, not matched.is_confirmed, matched.effort
+
+
+def _position_in_report(finding: Finding) -> tuple[str, int, str]:
+    """A sort key: errors before warnings, then the order of the rules, and then the file and line."""
+    example = finding.example
+    path, _, line_number = example.site.rpartition(":")
+    padded_site = f"{path}:{line_number:>6}"  # Line 9 must sort before line 10.
+    return example.level, list(RULES).index(example.rule), padded_site

@@ -1,0 +1,62 @@
+"""The JSON report of a search. docs/reference/bug-search.md describes its fields."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pyredis_cluster.finders.report.findings import Finding, Findings, Replay
+from pyredis_cluster.finders.report.results import Results
+from pyredis_cluster.finders.report.search_summary import ineffective_declarations
+from pyredis_cluster.finders.report.unchecked import Functions, is_out_of_time
+
+
+def search_json(results: Results, findings: Findings, replay: Replay) -> dict[str, Any]:
+    """The whole report, for `json.dumps`."""
+    chosen_kinds = dict.fromkeys(results.chosen)  # Each xdist worker has added the same kinds.
+    return {
+        "findings": [_finding_json(finding, replay) for finding in findings.new],
+        "flaky": [_finding_json(finding, replay) for finding in findings.flaky],
+        "known": [_finding_json(finding, replay) for finding in findings.known],
+        "dismissed": [_finding_json(finding, replay) for finding in findings.dismissed],
+        "ignored": [_finding_json(finding, replay) for finding in findings.ignored],
+        "failed": [matched.point for finding in findings.new for matched in finding.runs],
+        "tests": results.tests,
+        "points": results.points,
+        "tried": results.tried,
+        "breaks": results.breaks,
+        "retries": results.retries,
+        "not_reached": results.not_reached,
+        "left_out": results.left_out,
+        "errors": results.errors,
+        "unrepeatable": results.unrepeatable,
+        "unchecked": [missed._asdict() for missed in results.unchecked],
+        "functions": Functions.of(results)._asdict(),
+        "out_of_time": is_out_of_time(results),
+        "without_effect": ineffective_declarations(results),
+        "not_applicable": [kind for kind in chosen_kinds if kind not in results.possible],
+    }
+
+
+def _finding_json(finding: Finding, replay: Replay) -> dict[str, Any]:
+    example = finding.example
+    return {
+        "level": example.level,
+        "rule": example.rule,
+        "outcome": example.outcome,
+        "site": example.site,
+        "function": example.function,
+        "test": example.test,
+        "point": example.point,
+        "condition": example.condition,
+        "text": example.text,
+        "line": example.line,
+        "seen": example.seen,
+        "story": example.story,
+        "advice": example.advice,
+        "also_at": finding.sites[1:],
+        "replay": replay(example),
+        "runs": [
+            {"test": matched.test, "point": matched.point, "site": matched.site, "entry": matched.entries[0]}
+            for matched in finding.runs
+        ],
+    }

@@ -1,0 +1,136 @@
+"""The end of a search's report: notes on its coverage, and the line with its counts."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from pyredis_cluster.deployment.events.request_texts import counted
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.points import DIFFERING
+from pyredis_cluster.finders.report.finding_text import Style
+from pyredis_cluster.finders.report.findings import Findings
+from pyredis_cluster.finders.report.results import Results
+from pyredis_cluster.finders.report.texts import CACHED_RESULTS, NO_REQUESTS, notes_on
+from pyredis_cluster.finders.report.unchecked import Functions, full_listing, is_out_of_time, short_listing
+
+_MOST_LEFT_OUT: Final = 3
+_WIDTH: Final = 400
+_NO_POINT: Final = "No fault was tried, because the options have left no injection point."
+_NONE_PASSED: Final = "No fault was tried, because none of the tests that send requests has passed."
+_REQUEST_DEPENDENT_KINDS: Final = {fault.kind for fault in Fault if fault.need and not fault.need.for_run}
+"""The kinds of faults that need a certain request, which no option can provide."""
+
+
+def search_notes(results: Results, findings: Findings, style: Style) -> Iterator[str]:
+    """Yield lines on the skipped tests, faults and functions, the client's retries, and dismissed runs."""
+    if results.excluded:
+        yield f"Not searched: {counted(results.excluded, 'test')} with the marker redis_no_bug_search."
+    if not results.requests:
+        if not (results.errors or results.excluded):  # These would already explain it.
+            yield _NONE_PASSED if results.not_passed else NO_REQUESTS
+        return
+    if results.unrepeatable:
+        yield "Not searched, because they fail when they are repeated without a fault:"
+        for line in style.abridged(results.unrepeatable):
+            yield f"  {line[:_WIDTH]}"
+    elif not (results.tried or results.errors or results.is_interrupted):
+        yield _nothing_tried_note(results, style)
+    if results.breaks:
+        yield _retries_note(results)
+    yield from _impossible_kinds_notes(results, style)
+    yield from full_listing(results) if style.is_verbose else short_listing(results)
+    if findings.dismissed_runs:
+        yield _dismissed_note(findings, style)
+
+
+def _nothing_tried_note(results: Results, style: Style) -> str:
+    if not results.not_reached:
+        return _NO_POINT
+    if style.for_run and DIFFERING.reason in results.not_reached:
+        return CACHED_RESULTS
+    return "No fault was tried."
+
+
+def _retries_note(results: Results) -> str:
+    """A line on how often the client has sent a lost request again."""
+    verb = "retries" if results.retries > results.breaks / 2 else "does not retry"
+    if 0 < results.retries < results.breaks:
+        verb = f"mostly {verb}"
+    return (
+        f"The client {verb}: it sent {results.retries} of {counted(results.breaks, 'lost request')}"
+        " again. The results depend on that, so test with your production settings."
+    )
+
+
+def _impossible_kinds_notes(results: Results, style: Style) -> list[str]:
+    """Lines on the chosen kinds of faults that applied to no request."""
+    kinds = results.chosen
+    if results.points:
+        # If there was anything to try, only the kinds matter that other servers would allow.
+        kinds = [kind for kind in kinds if kind not in _REQUEST_DEPENDENT_KINDS]
+    return notes_on(kinds, results.possible, for_run=style.for_run)
+
+
+def _dismissed_note(findings: Findings, style: Style) -> str:
+    """A line with the number of runs that each rule has dismissed."""
+    counts = Counter(matched.rule for matched in findings.dismissed_runs)
+    listing = ", ".join(f"{count} {rule}" for rule, count in counts.most_common())
+    if style.is_verbose:
+        return f"Dismissed as expected: {listing}."
+    return f"Dismissed as expected (-v lists them): {listing}."
+
+
+def ineffective_declarations(results: Results) -> list[str]:
+    """A message for each ignore comment and cache pattern that is wrong or was not used."""
+    messages = sorted(results.wrong_comments)
+    if not results.chosen:  # The replay of one point says nothing about the rest of the suite.
+        return messages
+    for pattern in sorted(results.cache_patterns - results.used_cache_patterns):
+        messages.append(
+            f"The cache pattern `{pattern}` matches no key in this run."
+            " It must match the whole key, including any prefix."
+        )
+    for line, rule in sorted(results.comments - results.used_comments):
+        messages.append(f"{line}: the ignore comment has no effect, because this run found no {rule} there.")
+    return messages
+
+
+def summary_line(results: Results, findings: Findings, style: Style) -> str:
+    """The numbers of findings, points and functions, and how the search has ended."""
+    sentences = [_findings_text(findings), _points_text(results, style)]
+    if results.functions:
+        sentences.append(str(Functions.of(results)))
+    if is_out_of_time(results):
+        sentences.append("The time ran out")
+    elif results.is_interrupted:
+        sentences.append("The search was interrupted")
+    elif results.tried and not results.errors:
+        sentences.append("Finished in time")
+    return ". ".join(sentences) + "."
+
+
+def _findings_text(findings: Findings) -> str:
+    levels = Counter(finding.example.level for finding in findings.new)
+    text = f"{counted(levels['error'], 'error')} and {counted(levels['warning'], 'warning')}"
+    if findings.known:
+        text += f"; {len(findings.known)} more in the baseline"
+    if findings.ignored:
+        text += f"; {len(findings.ignored)} ignored by comments"
+    return text
+
+
+def _points_text(results: Results, style: Style) -> str:
+    """How many points were tried, and the main reasons for leaving out others."""
+    text = f"{results.tried} of {counted(results.points, 'point')} tried"
+    if not style.for_run:
+        text += f" in {counted(results.tests, 'test')}"
+    if not results.left_out:
+        return text
+    shown = results.left_out.most_common(None if style.is_verbose else _MOST_LEFT_OUT)
+    reasons = [f"{count} {reason}" for reason, count in shown]
+    other_count = results.left_out.total() - sum(count for _, count in shown)
+    if other_count:
+        reasons.append(f"{other_count} for other reasons")
+    return f"{text}; left out: {', '.join(reasons)}"

@@ -1,0 +1,92 @@
+"""Routine warnings get one line each, after the other findings."""
+
+import json
+
+import pytest
+
+from pyredis_cluster.finders.baseline import Baseline
+from pyredis_cluster.finders.report.results import MatchedRun, Results
+from pyredis_cluster.finders.report.search_report import Report
+
+HEADING = "Routine warnings (-v shows each in full, with a fix and a replay command):"
+RETRY = "warning client_retry: the client's own retry repeats a write or changes its reply"
+
+
+def warning(rule, *, site="app.py:3", cause="", exception="", text=""):
+    return MatchedRun(
+        group=f"{rule} {cause}", rule=rule, level="warning", fails=False, is_known=False, is_ignored=False,
+        outcome="error", site=site, call_site=site, exception=exception, function="pay", entries=[rule],
+        superseded="", test="test_pay", point="lost_reply:incr:1", condition="when a reply is lost",
+        text=text or exception, line="", seen=[], story=[], advice="Fix it.", effort=[], shows_in_test=False,
+    )  # fmt: skip
+
+
+def report_of(*runs, for_run=False, strict_option="", is_verbose=False):
+    results = Results(tests=1, requests=1, points=1, tried=1, matched_runs=list(runs))
+    return Report(
+        results, lambda run: run.point, for_run=for_run, strict_option=strict_option, is_verbose=is_verbose
+    )
+
+
+def test_they_come_last_in_one_line_each():
+    report = report_of(warning("client_retry"), warning("script_reload"), warning("wrong_result"))
+    other, routine, ending = str(report).split("\n\n")
+    assert other.startswith("warning wrong_result: wrong result at app.py:3, in pay\n  when: ")
+    assert routine.splitlines() == [
+        HEADING,
+        "warning script_reload: a restart interrupts the reload of a script, at app.py:3",
+        f"{RETRY}, at app.py:3",
+    ]
+    assert "ignore[wrong_result]" in ending
+    assert "0 errors and 3 warnings." in ending
+
+
+def test_there_is_no_heading_without_them():
+    assert HEADING not in str(report_of(warning("wrong_result")))
+
+
+@pytest.mark.parametrize("options", [{"is_verbose": True}, {"strict_option": "--redis-fail-on=warning"}])
+def test_the_full_form(options):
+    report = report_of(warning("client_retry"), warning("wrong_result"), **options)
+    _, routine, _ = str(report).split("\n\n")
+    assert routine.splitlines() == [
+        RETRY,
+        "  at:      app.py:3",
+        "  example: when a reply is lost",
+        "  fix:     Fix it.",
+        "  replay:  lost_reply:incr:1",
+    ]
+
+
+def test_an_example_that_passes_hides_no_failure():
+    report = report_of(
+        warning("client_retry"),
+        warning("client_retry", site="app.py:4", exception="KeyError: 'a'"),
+        warning("client_retry", site="app.py:5", exception="LockError: not owned"),
+    )
+    line = f"{RETRY}, at app.py:3 and 2 more; a test fails: KeyError: 'a' (and 1 other error)"
+    assert line in str(report).splitlines()
+
+
+@pytest.mark.parametrize(
+    ("exception", "text", "headline"),
+    [
+        ("KeyError: a", "Traceback\nKeyError: a\n(exit code 1)", "KeyError: a"),
+        ("", "FAIL\n  panic: no job\n(exit code 2)", "panic: no job (exit code 2)"),
+        ("", "(exit code 3)", "(exit code 3)"),
+        ("", "x" * 101 + "\n(exit code 1)", "x" * 100 + "... (exit code 1)"),
+    ],
+)
+def test_a_failed_command_shows_its_fault_and_error(exception, text, headline):
+    failed = warning("command_failed", site="GET a", cause="expiry", exception=exception, text=text)
+    assert str(report_of(failed, for_run=True)).splitlines()[:2] == [
+        HEADING,
+        f"warning command_failed: the command fails with expiry, at GET a; failure: {headline}",
+    ]
+
+
+def test_json_keeps_the_order_of_the_rules(tmp_path):
+    path = tmp_path / "bugs.json"
+    report_of(warning("wrong_result"), warning("client_retry")).save(path, Baseline())
+    findings = json.loads(path.read_text())["findings"]
+    assert [finding["rule"] for finding in findings] == ["client_retry", "wrong_result"]
