@@ -32,18 +32,22 @@ class Choice:
         self.kinds = checked_kinds(self.kinds)
         if not isinstance(self.budget, int) or self.budget < 0:
             raise ValueError(f"budget {self.budget!r}: must be a number of runs")
-        if self.timeout_s is not None and not (
-            isinstance(self.timeout_s, int | float) and self.timeout_s > 0
-        ):
+        if self.timeout_s is not None and not _is_positive_number(self.timeout_s):
             raise ValueError(f"timeout_s {self.timeout_s!r}: must be a number above 0")
-        if not (isinstance(self.outage_s, int | float) and 0 < self.outage_s < math.inf):
+        if not _is_positive_number(self.outage_s) or self.outage_s == math.inf:
             raise ValueError(f"outage_s {self.outage_s!r}: must be a number of seconds above 0")
 
     def waiting_s(self, point: Point | None) -> float:
         """The seconds by which the fault of a point lengthens the limit."""
-        return self.outage_s * (point is not None and point.fault.has(Trait.TIMED))
+        if point is not None and point.fault.has(Trait.TIMED):
+            return self.outage_s
+        return 0.0
 
     @property
     def has_slow_kinds(self) -> bool:
         """Whether some of the kinds are tried only once for each line of the test."""
         return any(kind in self.kinds for kind in kinds_with(Trait.SLOW))
+
+
+def _is_positive_number(value: object) -> bool:
+    return isinstance(value, int | float) and value > 0

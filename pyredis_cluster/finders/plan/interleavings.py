@@ -12,11 +12,14 @@ class Exploration:
     """
 
     def __init__(self, bound: int) -> None:
-        self._levels: list[list[list[int]]] = [[[]], *([] for _ in range(bound))]
+        self._levels: list[list[list[int]]] = [[[]]]  # At first there is only the empty plan.
+        """The plans for each number of interruptions. A plan lists the calls that get the first turns."""
+        self._levels += [[] for _ in range(bound)]
         self.interruptions = 0
         """The number of interruptions in the latest plan."""
 
     def __iter__(self) -> Iterator[list[int]]:
+        """Yield the plans with the fewest interruptions first, including those added meanwhile."""
         for count, plans in enumerate(self._levels):
             self.interruptions = count
             yield from plans
@@ -24,7 +27,13 @@ class Exploration:
     def add(self, plan: list[int], turns: Sequence[tuple[int, Sequence[int]]]) -> None:
         """Add each plan that differs at one later turn. A turn is a call, and the calls that were ready."""
         actors = [actor for actor, _ in turns]
-        for at, (actor, ready) in enumerate(turns[len(plan) :], len(plan)):
-            count = self.interruptions + (at > 0 and actors[at - 1] in ready)
-            if count < len(self._levels):
-                self._levels[count] += [[*actors[:at], each] for each in ready if each != actor]
+        for index in range(len(plan), len(turns)):
+            actor, ready = turns[index]
+            interruptions = self.interruptions
+            if index > 0 and actors[index - 1] in ready:  # The previous call could have gone on.
+                interruptions += 1
+            if interruptions >= len(self._levels):
+                continue
+            for other in ready:
+                if other != actor:
+                    self._levels[interruptions].append([*actors[:index], other])

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cache
 from typing import Final
 
 from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.command_sets import FLUSHES
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.plan.sampling import in_turns, points_of, with_turns
 from pyredis_cluster.finders.plan.steps import Step, Test
@@ -24,27 +25,35 @@ def steps_of(test: Test, kinds: Collection[str]) -> Iterator[Step]:
     """Yield the steps at the application's requests. A transaction counts as one request, its EXEC."""
     requests = test.run.requests
     of_application = {sent.number for sent in application_requests(test.run)}
-    located = {sent.shape for sent in requests if sent.caller.source}
+    located_shapes = {sent.shape for sent in requests if sent.caller.source}
     for point, sent in points_of(requests, kinds):
         step = Step(test, point, sent)
-        is_queued = sent.ending is None and point.fault is not Fault.REORDERED
-        is_own = step.subject.number not in of_application
-        is_copy = (
-            not step.subject.caller.source and step.subject.shape in located and sent.ending is When.AFTER
-        )
-        if not (is_queued or is_own or is_copy or step.subject.command.startswith("flush")):
-            yield step
+        subject = step.subject
+        is_queued = sent.ending is None
+        if is_queued and point.fault is not Fault.REORDERED:  # That fault concerns a single command's reply.
+            continue
+        if subject.number not in of_application or subject.command in FLUSHES:
+            continue
+        # Of equal requests, those with a known call site give the better finding.
+        has_located_twin = not subject.caller.source and subject.shape in located_shapes
+        if has_located_twin and sent.ending is When.AFTER:
+            continue
+        yield step
 
 
 def application_requests(run: Run) -> list[Sent]:
-    """The requests of a test and of the functions beside it prepare and check, unless it has no others."""
+    """The requests of the application; if there are none, of the test's helpers, or else of the test."""
     deepest = max((_depth(sent.caller) for sent in run.requests if sent.caller.source), default=0)
     return [sent for sent in run.requests if _depth(sent.caller) >= deepest]
 
 
 def _depth(caller: Caller) -> int:
     """0 for the test itself, 1 for a function beside it, and 2 for the application or an unknown caller."""
-    return 0 if caller.is_own else 1 if caller.is_of_suite else 2
+    if caller.is_own:
+        return 0
+    if caller.is_of_suite:
+        return 1
+    return 2
 
 
 def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
@@ -54,37 +63,53 @@ def plan_of(steps: Iterable[Step], seed: int) -> list[Step]:
     another moment or another command of the same line. The rest repeats those. The choice among equal
     steps depends on a hash, so that a new test changes little of the plan.
     """
+    variants, *repetitions = _rounds_of(_best_first(steps, seed), variant_of)
+    rounds = _rounds_of(variants, lambda step: (step.site, step.point.fault.kind))
+    rounds += repetitions[: _MOST_ALIKE - 1]
+    return [step for steps_in_round in rounds for step in steps_in_round]
 
-    @cache
-    def cost_of(test: Test) -> tuple[int, int]:
-        requests = test.run.requests
-        return sum(sent.ending is When.WAITING for sent in requests), len(requests).bit_length()
 
-    def preference(pair: tuple[int, Step]) -> tuple[int, ...]:
-        turn, (test, point, sent, _) = pair
-        chance = zlib.crc32(f"{seed} {test.name} {point.at}".encode(errors="replace"))
-        return turn, _MOMENTS.index(point.when), not sent.has_written, *cost_of(test), chance
+def _rounds_of(steps: Iterable[Step], group_of: Callable[[Step], object]) -> list[list[Step]]:
+    """Split steps into at least one round: the first step of each group, then the second, and so on."""
+    rounds: list[list[Step]] = [[]]
+    for turn, step in with_turns(steps, group_of):
+        if turn > len(rounds):
+            rounds.append([])
+        rounds[turn - 1].append(step)
+    return rounds
 
-    in_tests = with_turns(steps, lambda step: (step.test, variant_of(step)))
-    preferred = [step for _, step in sorted(_first_few(in_tests), key=preference)]
-    alike = list(_first_few(with_turns(preferred, variant_of)))
-    firsts = [step for turn, step in alike if turn == 1]
-    at_sites = list(with_turns(firsts, lambda step: (step.site, step.point.fault.kind)))
-    rounds: list[Sequence[Step]] = [
-        [step for turn, step in at_sites if turn == 1],
-        [step for turn, step in sorted(at_sites, key=lambda pair: pair[0]) if turn > 1],
-        *([step for turn, step in alike if turn == count] for count in range(2, _MOST_ALIKE + 1)),
-    ]
-    return [step for each in rounds for step in each]
+
+def _best_first(steps: Iterable[Step], seed: int) -> list[Step]:
+    """Sort steps by preference. A test's repetitions of a variant come last, and only a few are kept."""
+    cost_of = cache(_cost_of)
+
+    def preference(step: Step) -> tuple[int, bool, tuple[int, int], int]:
+        """A sort key: the order of `_MOMENTS`, then writes before reads, and then cheap tests."""
+        tie_breaker = zlib.crc32(f"{seed} {step.test.name} {step.point.at}".encode(errors="replace"))
+        return _MOMENTS.index(step.point.when), not step.sent.has_written, cost_of(step.test), tie_breaker
+
+    rounds = _rounds_of(steps, lambda step: (step.test, variant_of(step)))
+    preferred = []
+    for steps_in_round in rounds[:_MOST_ALIKE]:
+        preferred += sorted(steps_in_round, key=preference)
+    return preferred
+
+
+def _cost_of(test: Test) -> tuple[int, int]:
+    """Estimate a test's duration by its number of waits, and the magnitude of its number of requests."""
+    requests = test.run.requests
+    waits = [sent for sent in requests if sent.ending is When.WAITING]
+    return len(waits), len(requests).bit_length()
 
 
 def in_shares(steps: Sequence[Step]) -> list[Step]:
     """Let the faults take turns, so that each gets its share of any budget. Races get every other step."""
-    mixed = in_turns(
-        sorted(steps, key=lambda step: list(Fault).index(step.point.fault)), lambda step: step.point.fault
-    )
-    runs = in_turns([step for step in mixed if step.needs_run], lambda step: bool(step.calls))
-    return [step for step in steps if not step.needs_run] + runs
+    by_fault = sorted(steps, key=lambda step: list(Fault).index(step.point.fault))
+    mixed = in_turns(by_fault, lambda step: step.point.fault)
+    with_run = [step for step in mixed if step.needs_run]
+    alternating_with_races = in_turns(with_run, lambda step: bool(step.calls))
+    without_run = [step for step in steps if not step.needs_run]  # These cost nothing, so they come first.
+    return without_run + alternating_with_races
 
 
 def for_command(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
@@ -92,34 +117,50 @@ def for_command(plan: Sequence[Step]) -> tuple[list[Step], list[Step]]:
 
     Most steps can only give a warning, and a few of each fault are enough for that. Slow ones come last.
     """
-    chosen, rest = [], []
+    chosen = []
+    rest = []
     for turn, step in with_turns(plan, lambda step: (step.point.fault, _can_prove_bug(step))):
-        is_slow = step.point.fault.has(Trait.SLOW)
-        if turn <= (_MOST_SLOW if is_slow else _MOST_QUICK) or (_can_prove_bug(step) and not is_slow):
+        if _is_worth_run(step, turn):
             chosen.append(step)
         else:
             rest.append(step)
-    return sorted(chosen, key=lambda step: (step.point.fault.has(Trait.SLOW), not _can_prove_bug(step))), rest
+    chosen.sort(key=lambda step: (step.point.fault.has(Trait.SLOW), not _can_prove_bug(step)))
+    return chosen, rest
+
+
+def _is_worth_run(step: Step, turn: int) -> bool:
+    """Whether to run a command for a step. `turn` is its position among similar steps, from 1."""
+    if step.point.fault.has(Trait.SLOW):
+        return turn <= _MOST_SLOW
+    return turn <= _MOST_QUICK or _can_prove_bug(step)
 
 
 def _can_prove_bug(step: Step) -> bool:
+    """Whether a step can lead to an error, and not only to a warning, when the calls are unknown."""
     fault = step.point.fault
-    cuts_listener = step.sent.ending is When.WAITING and fault.has(Trait.CUTS) and not fault.has(Trait.SILENT)
-    return cuts_listener or fault.has(Trait.REFUSES) or not step.needs_run
-
-
-def _first_few(turns: Iterable[tuple[int, Step]]) -> Iterator[tuple[int, Step]]:
-    return (pair for pair in turns if pair[0] <= _MOST_ALIKE)
+    if not step.needs_run or fault.has(Trait.REFUSES):
+        return True
+    is_listener = step.sent.ending is When.WAITING
+    closes_connection = fault.has(Trait.CUTS) and not fault.has(Trait.SILENT)
+    return is_listener and closes_connection
 
 
 def variant_of(step: Step) -> object:
-    """What may send the code down another path: the topology, the call, and the request before in that."""
-    test, point, sent, _ = step
+    """A key that is equal for steps which probably send the application down the same path."""
+    point = step.point
     if point.fault.has(Trait.OF_CALL):  # Its request is from a control run.
-        return test, point
-    caller, topology = sent.caller, (Fault.FAILOVER in sent.faults, Fault.RESHARD_MOVED in sent.faults)
+        return step.test, point
+    sent = step.sent
+    caller = sent.caller
+    topology = (Fault.FAILOVER in sent.faults, Fault.RESHARD_MOVED in sent.faults)
     if point.when is When.AFTER and caller.origin != step.subject.caller.origin:
         return caller.client, point.fault, topology  # Between two calls, only the client meets the fault.
-    before = test.run.requests[max(sent.number - 2, 0)]
-    previous = before.command if before is not sent and before.caller == caller else ""
-    return step.site, caller.called, point.fault, point.when, sent.command, previous, topology
+    return step.site, caller.called, point.fault, point.when, sent.command, _previous_command(step), topology
+
+
+def _previous_command(step: Step) -> str:
+    """The command just before a step's request, if the same caller has sent it; otherwise empty."""
+    if step.sent.number == 1:
+        return ""
+    previous = step.test.run.requests[step.sent.number - 2]  # The numbers begin at 1.
+    return previous.command if previous.caller == step.sent.caller else ""

@@ -36,12 +36,14 @@ class Step(NamedTuple):
 
     @property
     def subject(self) -> Sent:
-        """The request whose code meets the fault. After a reply, that is the next on its connection."""
-        following = self.test.run.requests[self.sent.number : self.sent.number + 1]
-        is_next = (
-            self.point.when is When.AFTER and following and following[0].connection == self.sent.connection
-        )
-        return following[0] if is_next else self.sent
+        """The request whose code meets the fault. After a reply, the next one, if on the same connection."""
+        requests = self.test.run.requests
+        if self.point.when is not When.AFTER or self.sent.number >= len(requests):
+            return self.sent
+        following = requests[self.sent.number]  # The numbers begin at 1.
+        if following.connection == self.sent.connection:
+            return following
+        return self.sent
 
     @property
     def site(self) -> str:
@@ -55,10 +57,13 @@ class Step(NamedTuple):
 
     @property
     def functions(self) -> set[str]:
-        """The functions that this step checks."""
-        return {function_of(sent) for call in self.calls for sent in call.requests if sent.keys} or {
-            self.function
-        }
+        """The functions that this step checks: all that use keys in its calls, or that of its site."""
+        functions: set[str] = set()
+        for call in self.calls:
+            functions.update(function_of(sent) for sent in call.requests if sent.keys)
+        if not functions:
+            return {self.function}
+        return functions
 
     @property
     def subjects(self) -> set[str]:
@@ -75,5 +80,6 @@ def function_of(sent: Sent) -> str:
 
 
 def _shape_of(sent: Sent) -> str:
+    """The command and the pattern of its first key, such as `GET cart:*`."""
     command, *keys = sent.shape
     return " ".join([command.upper(), *keys])

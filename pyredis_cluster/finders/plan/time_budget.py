@@ -24,7 +24,10 @@ _SHARES: Final = 12
 _LEAST_RUNS: Final = 3
 """A share has time for so many normal runs, or a slow test could never be searched."""
 _MOST_HANGS: Final = 3
+_RUN_S: Final = 30.0
+_HURRIED_RUN_S: Final = 10.0
 _SILENCE_S: Final = 30.0
+_UNNOTICED_SILENCE_S: Final = 2.0
 _WAIT_S: Final = 0.9
 """A run has really waited if it takes so much longer than its test may."""
 _MOST_WAITING_S: Final = 30.0
@@ -37,27 +40,33 @@ class TimeBudget:
     """A search stops after `limit_s`. One that `is_hurried` cannot overlap its runs, and so waits less."""
 
     def __init__(self, choice: Choice, limit_s: float = math.inf, *, is_hurried: bool = False) -> None:
-        self._choice, self._is_hurried = choice, is_hurried
-        self._end_s, self._half_s = real_time.monotonic() + limit_s, limit_s / 2
+        self._choice = choice
+        self._is_hurried = is_hurried
+        self._end_s = real_time.monotonic() + limit_s
+        self._half_s = limit_s / 2
         self._limit_s = limit_s
         self.point_count = _SHARES
         """The number of points that need a run. If they are few, each gets a larger share."""
         self._normal_s: dict[Test, float] = {}
         self._waited_out: set[object] = set()
+        """The `wait_of` each step that has caused a long wait."""
         self._spent_s: dict[Fault, float] = defaultdict(float)
+        """For each fault, the time that counts against its own limit."""
 
     def note_normal(self, test: Test, duration_s: float) -> None:
         """Note how long a test has taken without a fault, with tracing and under the present load."""
         self._normal_s[test] = duration_s
 
     def _usual_s(self, test: Test) -> float:
+        """The duration of a test without a fault: the longer of its first and its normal run."""
         return max(test.run.duration_s, self._normal_s.get(test, 0))
 
     def share_s(self, step: Step) -> float:
         """The time for all runs that lead to the verdict on a step."""
         if not self._is_hurried or self._choice.timeout_s:
             return math.inf
-        share_s = self._limit_s / min(max(self.point_count, 2), _SHARES)
+        share_count = min(max(self.point_count, 2), _SHARES)
+        share_s = self._limit_s / share_count
         least_s = _LEAST_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
         return max(share_s, least_s)
 
@@ -71,16 +80,21 @@ class TimeBudget:
         """The time limit for the run of a step, or for a control."""
         if step is not None and step.calls and self.share_s(step) < math.inf:
             return self.share_s(step)
-        base_s = 10.0 if self._is_hurried else 30.0
-        if step is not None and step.point.fault.has(Trait.SILENT):
-            client = _client_of(step)
-            # Without these settings, only a timeout of the application can end the wait in time.
-            may_notice = client.has_keepalive or 0 < (client.timeout_s or 0) < _SILENCE_S
-            base_s = _SILENCE_S if may_notice or not client.client else 2
-        elif step is not None:
-            base_s += _MOST_PLAYS * sum(call.duration_s for call in step.calls)
-        limit_s = self._choice.timeout_s or base_s + 5 * self._usual_s(test)
-        return limit_s + self._choice.waiting_s(step.point if step else None)
+        limit_s = self._choice.timeout_s
+        if limit_s is None:
+            limit_s = self._allowance_s(step) + 5 * self._usual_s(test)
+        if step is not None:
+            limit_s += self._choice.waiting_s(step.point)
+        return limit_s
+
+    def _allowance_s(self, step: Step | None) -> float:
+        """The part of a run's time limit that does not depend on the duration of its test."""
+        base_s = _HURRIED_RUN_S if self._is_hurried else _RUN_S
+        if step is None:
+            return base_s
+        if step.point.fault.has(Trait.SILENT):
+            return _SILENCE_S if _may_notice_silence(_client_of(step)) else _UNNOTICED_SILENCE_S
+        return base_s + _MOST_PLAYS * sum(call.duration_s for call in step.calls)
 
     @property
     def has_half_left(self) -> bool:
@@ -88,40 +102,47 @@ class TimeBudget:
         return real_time.monotonic() + self._half_s <= self._end_s
 
     def note(self, step: Step, run: Run) -> None:
-        """Note how long a run has waited, and for whom."""
+        """Charge a run's waiting time to its fault, or note that the client's wait need not be repeated."""
         fault = step.point.fault
-        waited_s = run.duration_s - 2 * self._usual_s(step.test)
         if step.calls:
             self._spent_s[fault] += run.duration_s
-        if not fault.has(Trait.SLOW) or waited_s < _WAIT_S or (run.failure and run.failure.is_endless):
+        waited_s = run.duration_s - 2 * self._usual_s(step.test)
+        if not fault.has(Trait.SLOW) or waited_s < _WAIT_S:
             return
-        operation = run.hit and run.operation_of(run.hit)
-        if run.breaks and not (operation and operation.duration_s > _WAIT_S):
+        if run.failure and run.failure.is_endless:  # Hangs have their own limit.
+            return
+        if _has_application_waited(run):
             self._spent_s[fault] += waited_s
         elif _client_of(step).client and fault is not Fault.RACE:
+            # The client has waited, and would do the same at any other call site.
             self._waited_out.add(wait_of(step))
         else:
+            # The wait cannot be ascribed to a client's settings, so allow three of them.
             self._spent_s[fault] += _MOST_WAITING_S / 3
 
     def obstacle_for(self, step: Step, hangs: int) -> Obstacle | None:
         """Why a step is not worth its time, after so many `hangs` like its own."""
         if real_time.monotonic() + step.test.run.duration_s > self._end_s:
             return OUT_OF_TIME
-        if hangs >= (1 if self._is_hurried else _MOST_HANGS):
+        most_hangs = 1 if self._is_hurried else _MOST_HANGS
+        if hangs >= most_hangs:
             return Obstacle("after a similar hang", "Fix that hang first.")
-        if self._is_hurried and wait_of(step) in self._waited_out:
+        if not self._is_hurried:
+            return None
+        if wait_of(step) in self._waited_out:
             return Obstacle("because they would repeat a long wait", _LIFT)
         share_s = self._half_s if step.calls else _MOST_WAITING_S
-        if self._is_hurried and self._spent_s[step.point.fault] >= share_s:
+        if self._spent_s[step.point.fault] >= share_s:
             return Obstacle("because their kinds take long", _LIFT)
         return None
 
 
 def wait_of(step: Step) -> object:
-    """The steps that share this wait alike. For a slow fault, that depends on the client and not the line."""
-    client, fault = _client_of(step), step.point.fault
+    """A key that is equal for steps with the same wait. For a slow fault, the client determines it."""
+    fault = step.point.fault
     if not fault.has(Trait.SLOW):
         return step.site, fault
+    client = _client_of(step)
     return fault, client.client, client.timeout_s, client.has_keepalive, step.point.when is When.WAITING
 
 
@@ -129,4 +150,22 @@ def _client_of(step: Step) -> Caller:
     """The caller of the request, or else of another in its test, whose client's settings are known."""
     if step.sent.caller.client:
         return step.sent.caller
-    return next((each.caller for each in step.test.run.requests if each.caller.client), UNKNOWN)
+    for sent in step.test.run.requests:
+        if sent.caller.client:
+            return sent.caller
+    return UNKNOWN
+
+
+def _may_notice_silence(caller: Caller) -> bool:
+    """Whether a caller's client may give up a silent connection in time. An unknown client may."""
+    if not caller.client or caller.has_keepalive:
+        return True
+    return caller.timeout_s is not None and 0 < caller.timeout_s < _SILENCE_S
+
+
+def _has_application_waited(run: Run) -> bool:
+    """Whether the client has raised a connection error quickly, so that any wait was the application's."""
+    if not run.breaks:
+        return False
+    operation = run.operation_of(run.hit) if run.hit else None
+    return operation is None or operation.duration_s <= _WAIT_S
