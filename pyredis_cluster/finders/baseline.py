@@ -18,7 +18,7 @@ from pyredis_cluster.finders.project import PROJECT
 _HEAD: Final = "# Known findings of pyredis-cluster: a rule and a function."
 _OLD_HEAD: Final = "# Known findings of pyredis-cluster: a rule or a kind of fault, and a function."
 _COMMENT: Final = re.compile(r"(?:^|\s)[#;].*")
-_FUNCTION: Final = re.compile(r"(.+\.py\w?) ?:: ?([\w.<>]+)(?:\(\))?")
+_FUNCTION: Final = re.compile(r"(?P<path>.+\.py\w?) ?:: ?(?P<name>[\w.<>]+)(?:\(\))?")
 _was_test_name = re.compile(r"test.*|.*_test\.py").fullmatch
 _is_file_alone = re.compile(r"\S+\.py\b").match
 
@@ -32,19 +32,24 @@ class _Entry(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> _Entry:
+        """Parse a line. The spelling of its rule and path is normalized, because users edit the file."""
         name, _, rest = " ".join(text.split()).partition(" ")
         name = name.lower().replace("-", "_").removesuffix(":")
         if function := _FUNCTION.fullmatch(rest):
-            return cls(name, posixpath.normpath(function[1].replace("\\", "/")), function[2])
+            path = posixpath.normpath(function["path"].replace("\\", "/"))
+            return cls(name, path, function["name"])
         return cls(name, "", rest)
 
     def is_at(self, found: _Entry) -> bool:
         """Whether this names the same place, even if it was written in another directory."""
-        if self.subject != found.subject or self.path == found.path:
-            return self.subject == found.subject
-        short, long = sorted((self.path, found.path), key=len)
-        is_another_file = not os.path.isabs(self.path) and Path(PROJECT.root, self.path).exists()
-        return long.endswith(f"/{short}") and not is_another_file
+        if self.subject != found.subject:
+            return False
+        if self.path == found.path:
+            return True
+        if not os.path.isabs(self.path) and Path(PROJECT.root, self.path).exists():
+            return False  # It names another file of this project.
+        shorter, longer = sorted((self.path, found.path), key=len)
+        return longer.endswith(f"/{shorter}")
 
 
 class Baseline:
@@ -75,18 +80,27 @@ class Baseline:
             raise ValueError(f"there is no baseline {path}: create it with {update_option}") from None
         except (OSError, ValueError) as error:
             raise ValueError(f"the baseline {path} cannot be read: {error}") from None
-        for number, line in enumerate(lines, 1):
-            entry = _Entry.of(_COMMENT.sub("", line))
-            self._entries |= {entry, _Entry.of(line)}  # A key may look like a comment.
-            if entry.name and (problem := _problem_of(entry, names)):
-                self.problems.append(f"{path}:{number}: {line.strip()!r} is ignored: {problem}.")
-        is_old = _OLD_HEAD in lines or any(each.name in ALL_KINDS for each in self._entries)
+        self._add_entries(lines, names)
+        is_old = _OLD_HEAD in lines or any(entry.name in ALL_KINDS for entry in self._entries)
         self.is_outdated = is_old and _HEAD not in lines and not updates
         """Whether the file is in the first format, whose lines for the search begin with a kind of fault."""
-        if updates and self.problems and {_HEAD, _OLD_HEAD}.isdisjoint(lines):
+        has_head = _HEAD in lines or _OLD_HEAD in lines
+        if updates and self.problems and not has_head:  # The option may name an unrelated file.
             raise ValueError(f"{path} is left as it is, because it does not begin with the line: {_HEAD}")
 
+    def _add_entries(self, lines: list[str], names: Collection[str]) -> None:
+        """Parse the lines of the file, and note a problem for each invalid one."""
+        for number, line in enumerate(lines, 1):
+            entry = _Entry.of(_COMMENT.sub("", line))
+            self._entries.add(entry)
+            self._entries.add(_Entry.of(line))  # A key may look like a comment.
+            if not entry.name:
+                continue
+            if problem := _problem_of(entry, names):
+                self.problems.append(f"{self.path}:{number}: {line.strip()!r} is ignored: {problem}.")
+
     def _lines(self) -> list[str]:
+        """The lines of the file; only the heading without a path, or if an update is to create the file."""
         if self.path is None or (self.updates and not self.path.exists()):
             return [_HEAD]
         return as_utf8(self.path.read_bytes()).decode().splitlines()
@@ -94,34 +108,37 @@ class Baseline:
     def has(self, entry: str) -> bool:
         """Whether the file has this entry."""
         found = _Entry.of(entry)
-        return any(each.name == found.name and each.is_at(found) for each in self._entries)
+        return any(listed.name == found.name and listed.is_at(found) for listed in self._entries)
 
     def had(self, name: str, command: str, wrappers: Iterable[str]) -> bool:
         """Whether an outdated file lists a request by its command, or by a function that wraps all commands.
 
         The version that wrote it did so wherever it could not find the real call site.
         """
-        shapes = [f"{each.subject} " for each in self._entries if each.name == name and not each.path]
-        return self.is_outdated and (
-            any(shape.startswith(f"{command} ") for shape in shapes)
-            or any(self.has(f"{name} {each}") for each in wrappers if each)
-        )
+        if not self.is_outdated:
+            return False
+        shapes = [entry.subject for entry in self._entries if entry.name == name and not entry.path]
+        if any(shape == command or shape.startswith(f"{command} ") for shape in shapes):
+            return True
+        return any(self.has(f"{name} {wrapper}") for wrapper in wrappers if wrapper)
 
     def took_for_test(self, entry: str) -> bool:
         """Whether the file is from a version that took the code of this entry for a part of the tests."""
-        return self.is_outdated and any(map(_was_test_name, _Entry.of(entry).path.split("/")[-2:]))
+        if not self.is_outdated:
+            return False
+        folder_and_file = _Entry.of(entry).path.split("/")[-2:]
+        return any(_was_test_name(name) for name in folder_and_file)
 
     def save(self, entries: Iterable[str], superseded: Iterable[str] = ()) -> str:
         """Add entries, and remove `superseded` ones. Returns a line for the report. Raises OSError."""
         assert self.path is not None
-        new, old = (
-            sorted({entry for entry in entries if not self.has(entry)}),
-            set(map(_Entry.of, superseded)),
-        )
+        new = sorted({entry for entry in entries if not self.has(entry)})
+        removed = {_Entry.of(entry) for entry in superseded}
         lines = [_HEAD]
         for line in self._lines():
-            if _Entry.of(_COMMENT.sub("", line)) in old:
-                lines += [f"# {line}"] * bool(_COMMENT.search(line))  # The user's comment stays.
+            if _Entry.of(_COMMENT.sub("", line)) in removed:
+                if _COMMENT.search(line):  # The user's comment stays.
+                    lines.append(f"# {line}")
             elif line not in (_HEAD, _OLD_HEAD):
                 lines.append(line)
         _replace(self.path.resolve(), [*lines, *new])
@@ -129,6 +146,7 @@ class Baseline:
 
 
 def _problem_of(entry: _Entry, names: Collection[str]) -> str:
+    """Why an entry is invalid; empty if it is valid. `names` are the known rules."""
     if entry.name not in names:
         return f"there is no rule {entry.name!r}"
     if not entry.subject or _is_file_alone(entry.subject):

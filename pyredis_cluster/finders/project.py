@@ -58,9 +58,12 @@ class Project:
 
     @contextlib.contextmanager
     def at(self, root: Path) -> Iterator[None]:
-        """A context for one session of pytest, whose root directory may be that of the tests."""
+        """A context with a fresh state for one session of pytest, whose root directory is `root`."""
+        if root.name in _TEST_FOLDERS:  # pytest's configuration is among the tests.
+            root = root.parent
         before = vars(self).copy()
-        vars(self).update(vars(Project(str(root.parent if root.name in _TEST_FOLDERS else root))))
+        fresh = Project(str(root))
+        vars(self).update(vars(fresh))  # in place, because other modules have imported this object
         try:
             yield
         finally:
@@ -80,7 +83,11 @@ class Project:
     def file_of(self, frame: FrameType) -> SourceFile:
         """The file whose code a frame runs."""
         path = frame.f_code.co_filename
-        return self._files.get(path) or self._files.setdefault(path, self._classify(path, package_of(frame)))
+        file = self._files.get(path)
+        if file is None:
+            file = self._classify(path, package_of(frame))
+            self._files[path] = file
+        return file
 
     def is_users_file(self, path: str) -> bool:
         """Whether a source file belongs to the project, and not to Python or an installed package."""
@@ -91,10 +98,12 @@ class Project:
     def role_of(self, frame: FrameType) -> Role:
         """Whose code a frame runs."""
         role = self.file_of(frame).role
-        if role is Role.HELPER:
-            name = _qualified_name(frame).rpartition(".")[2]
-            return Role.TEST if name.startswith("test") or name in self.test_names else role
-        return role
+        if role is not Role.HELPER:
+            return role
+        _, _, name = _qualified_name(frame).rpartition(".")
+        if name.startswith("test") or name in self.test_names:
+            return Role.TEST
+        return Role.HELPER
 
     def function_of(self, frame: FrameType) -> str:
         """The name of a frame's function in a baseline, such as `shop.py::Cart.pay`."""
@@ -105,14 +114,15 @@ class Project:
         return f"{self.file_of(frame).name}:{number or frame.f_lineno}"
 
     def _classify(self, path: str, package: str) -> SourceFile:
+        """Determine the name and role of a source file in this top-level package."""
         spellings = _spellings_of(path)
         name = self._name_of(spellings)
-        is_users = not any(each.startswith(_library_folders()) for each in spellings)
-        is_installed = any(each.startswith(_package_folders()) for each in spellings)
+        is_users = not any(spelling.startswith(_library_folders()) for spelling in spellings)
+        is_installed = any(spelling.startswith(_package_folders()) for spelling in spellings)
         if package in _RUNNERS or not (is_users or is_installed):
-            return SourceFile(name, Role.MACHINERY, False)
+            return SourceFile(name, Role.MACHINERY, is_users=False)
         if package in CLIENT_LIBRARIES:
-            return SourceFile(name, Role.CLIENT, False)
+            return SourceFile(name, Role.CLIENT, is_users=False)
         if os.path.basename(path) == "conftest.py":
             return SourceFile(name, Role.TEST, is_users)
         if self._collected.intersection(spellings) or (is_users and self._is_named_like_tests(name)):
@@ -120,8 +130,13 @@ class Project:
         return SourceFile(name, Role.APPLICATION, is_users)
 
     def _is_named_like_tests(self, name: str) -> bool:
-        parts = name.split(os.sep)[-2:]
-        return parts[0] in _TEST_FOLDERS or (not self._root and bool(_is_test_name(parts[-1])))
+        """Whether a file is directly in a folder of tests, or, without pytest, has a test file's name."""
+        folder_and_file = name.split(os.sep)[-2:]
+        if folder_and_file[0] in _TEST_FOLDERS:
+            return True
+        if self._root:  # pytest tells us which files it collects.
+            return False
+        return _is_test_name(os.path.basename(name)) is not None
 
     def _name_of(self, spellings: tuple[str, ...]) -> str:
         """The path of a source file from the root, or else from the directory that it is imported from."""
@@ -152,7 +167,9 @@ def package_of(frame: FrameType) -> str:
 
 
 def _qualified_name(frame: FrameType) -> str:
-    return frame.f_code.co_qualname.split(".<locals>.<")[0]  # Comprehensions and lambdas are part of it.
+    """The name of a frame's function. A comprehension or lambda counts as the function around it."""
+    name, _, _ = frame.f_code.co_qualname.partition(".<locals>.<")
+    return name
 
 
 @lru_cache(maxsize=1024)
@@ -174,13 +191,15 @@ def _prefixes_of(folders: Iterable[str]) -> tuple[str, ...]:
 
 @cache
 def _package_folders() -> tuple[str, ...]:
+    """The path prefixes of installed packages."""
     # On Windows, `getsitepackages` also names the folder of the environment, which may be the project's.
-    folders = [each for each in (*site.getsitepackages(), site.getusersitepackages()) if each != sys.prefix]
-    return _prefixes_of(folders)
+    folders = [*site.getsitepackages(), site.getusersitepackages()]
+    return _prefixes_of(folder for folder in folders if folder != sys.prefix)
 
 
 @cache
 def _library_folders() -> tuple[str, ...]:
+    """The path prefixes of all code that is not the user's, including names such as `<string>`."""
     paths = sysconfig.get_paths()
     folders = (paths["stdlib"], paths["scripts"], *pyredis_cluster.__path__)
     return "<", *_package_folders(), *_prefixes_of(folders)

@@ -28,7 +28,7 @@ _PATTERN: Final = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
-_ANY_VERB: Final = re.compile(r"\bpyredis[-_ ]cluster\s*:\s*(\w+)\[", re.IGNORECASE)
+_ANY_VERB: Final = re.compile(r"\bpyredis[-_ ]cluster\s*:\s*(?P<verb>\w+)\[", re.IGNORECASE)
 
 
 class _Comment(NamedTuple):
@@ -57,19 +57,25 @@ class IgnoreComments:
 
     def ignore(self, rule: str, lines: Iterable[str]) -> bool:
         """Whether a comment ignores a rule at any of these lines. That comment then counts as used."""
-        comments = [each for line in lines for each in self._comments_at(line) if each.rule == rule]
-        self._results.used_comments.update((each.line, rule) for each in comments)
-        return bool(comments)
+        is_ignored = False
+        for line in lines:
+            for comment in self._comments_at(line):
+                if comment.rule == rule:
+                    self._results.used_comments.add((comment.line, rule))
+                    is_ignored = True
+        return is_ignored
 
     def _comments_at(self, line: str) -> list[_Comment]:
+        """The comments that cover a line such as `shop.py:31`. Each file is read only once."""
         name, _, number = line.rpartition(":")
-        if not number.isdecimal():
+        if not number.isdecimal():  # The site is the shape of a request.
             return []
         if name not in self._files:
             self._files[name] = list(self._read(name))
-        return [each for each in self._files[name] if int(number) in each.scope]
+        return [comment for comment in self._files[name] if int(number) in comment.scope]
 
     def _read(self, name: str) -> Iterator[_Comment]:
+        """Yield the ignore comments in the file with this name, and note them in the results."""
         source = _source_of(name)
         if "pyredis" not in source.lower():
             return
@@ -78,19 +84,25 @@ class IgnoreComments:
         except (ValueError, SyntaxError, tokenize.TokenError):
             return
         for token, scope in comments:
-            line = f"{name}:{token.start[0]}"
+            line_number, _ = token.start
+            line = f"{name}:{line_number}"
             self._check_verb(token.string, line)
             for found in _PATTERN.finditer(token.string):
-                for rule in self._rules_in(found["enclosed"] or found["bare"] or "", line):
+                rule_list = "".join(found.groups(default=""))  # At most one of the groups has matched.
+                for rule in self._rules_in(rule_list, line):
                     self._results.comments.add((line, rule))
                     yield _Comment(line, rule, scope)
 
     def _check_verb(self, comment: str, line: str) -> None:
+        """Note a comment with an unknown verb in place of `ignore`, such as `skip[lost_ttl]`."""
         found = _ANY_VERB.search(comment)
         if found and not _PATTERN.search(comment):
-            self._results.wrong_comments.add(f"{line}: the comment says {found[1]!r}. Did you mean ignore?")
+            self._results.wrong_comments.add(
+                f"{line}: the comment says {found['verb']!r}. Did you mean ignore?"
+            )
 
     def _rules_in(self, text: str, line: str) -> set[str]:
+        """The known rules that a comment names. Missing and unknown names are noted as problems."""
         problems = self._results.wrong_comments
         names = set(re.findall(r"\w+", text.lower().replace("-", "_")))
         if not names:
@@ -112,7 +124,8 @@ def _comments_in(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
         if token.type == tokenize.COMMENT:
             waiting.append(token)
         elif token.type in (tokenize.NEWLINE, tokenize.ENDMARKER):
-            statement = range(first_line, token.start[0] + 1)
+            last_line, _ = token.start
+            statement = range(first_line, last_line + 1)
             for comment in waiting:
                 yield comment, _scope_of(comment, statement, definitions)
             waiting = []
@@ -120,6 +133,7 @@ def _comments_in(source: str) -> Iterator[tuple[tokenize.TokenInfo, range]]:
 
 
 def _scope_of(comment: tokenize.TokenInfo, statement: range, definitions: dict[int, ast.stmt]) -> range:
+    """The lines that a comment covers: its statement, or the whole definition which that begins."""
     header_line = next((number for number in statement if number in definitions), None)
     if header_line is None:
         return statement

@@ -12,22 +12,38 @@ from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.record.key_states import KeyState
 from pyredis_cluster.finders.record.runs import Call, Effect, Run, Sent
 from pyredis_cluster.finders.report.texts import reply_text, result_text
+from pyredis_cluster.finders.values import Value
 
 _MOST_ROWS: Final = 14
 _MOST_KEYS: Final = 2
 _WIDTH: Final = 50
+_COLUMN_GAP: Final = 3
 
 
 def race_text(race: Race) -> str:
-    """Describe a race. The paused call is A."""
-    paused, (run, *_), serial, _ = race.overlap
-    order, own = [paused, 1 - paused], [*race.first.keys, *race.second.keys]
-    keys = sorted(race.damaged, key=lambda key: key not in own)
-    names = [_name_of(call, own) for call in run.calls]
-    compared = [run, *(serial[first][0] for first in order)]
-    outcomes = outcomes_of(compared, order, keys, _varying_fields(serial[0], keys))
-    lines = map("{:12}{}".format, ("this order:", "A, then B:", "B, then A:"), outcomes)
-    return "\n".join([*columns_of(run, order, names, _excerpt_of(race, {*own, *keys[:1]})), "", *lines])
+    """The requests of a race, then its outcome and those of both serial orders. The paused call is A."""
+    overlap = race.overlap
+    run = overlap.runs[0]
+    call_a = overlap.paused
+    call_b = 1 - call_a
+    order = [call_a, call_b]
+    raced_keys = {*race.first.keys, *race.second.keys}
+    damaged_keys = sorted(race.damaged, key=lambda key: key not in raced_keys)  # The raced ones come first.
+
+    names = [_name_of(call, raced_keys) for call in run.calls]
+    rows = _excerpt_of(race, raced_keys.union(damaged_keys[:1]))
+    lines = [*columns_of(run, order, names, rows), ""]
+
+    compared = {
+        "this order:": run,
+        "A, then B:": overlap.serial[call_a][0],
+        "B, then A:": overlap.serial[call_b][0],
+    }
+    varying = _varying_fields(overlap.serial[0], damaged_keys)
+    outcomes = outcomes_of(list(compared.values()), order, damaged_keys, varying)
+    for label, outcome in zip(compared, outcomes, strict=True):
+        lines.append(f"{label:12}{outcome}")
+    return "\n".join(lines)
 
 
 def _excerpt_of(race: Race, keys: set[bytes]) -> Sequence[Sent]:
@@ -35,44 +51,83 @@ def _excerpt_of(race: Race, keys: set[bytes]) -> Sequence[Sent]:
     rows: Sequence[Sent] = race.overlap.runs[0].requests
     if len(rows) > _MOST_ROWS:
         rows = [sent for sent in rows if sent.command != "exec" and not keys.isdisjoint(sent.keys)]
-    start = sum(sent.number < race.first.number for sent in rows)
-    end = sum(sent.number <= race.second.number for sent in rows)
-    return rows[max(start - _MOST_ROWS // 2, 0) : end + _MOST_ROWS // 2]
+    before = [sent for sent in rows if sent.number < race.first.number]
+    up_to_second = [sent for sent in rows if sent.number <= race.second.number]
+    margin = _MOST_ROWS // 2
+    start = max(len(before) - margin, 0)
+    return rows[start : len(up_to_second) + margin]
 
 
 def _varying_fields(runs: Sequence[Run], keys: Sequence[bytes]) -> set[object]:
     """The fields of hashes that differ between runs in the same order, such as times."""
-    states = [[run.whole.after.get(key) for key in keys] for run in runs]
-    items = [{item for x in each if x and x.type == "hash" for item in x.items or ()} for each in states]
-    return {name for each in items for name, _ in each ^ items[0]}
+    first_items = _hash_items_after(runs[0], keys)
+    varying: set[object] = set()
+    for run in runs[1:]:
+        differing_items = first_items.symmetric_difference(_hash_items_after(run, keys))
+        varying.update(field for field, _ in differing_items)
+    return varying
+
+
+def _hash_items_after(run: Run, keys: Sequence[bytes]) -> set[tuple[Value, Value]]:
+    """The fields and values that the hashes among these keys have at the end of a run."""
+    items: set[tuple[Value, Value]] = set()
+    for key in keys:
+        state = run.whole.after.get(key)
+        if state is not None and state.type == "hash" and state.items:
+            items.update(state.items)
+    return items
 
 
 def _name_of(call: Call, keys: Collection[bytes]) -> str:
     """The outermost function of the project that uses these keys, such as a view."""
-    caller = max(
-        call.requests, key=lambda x: (bool(x.caller.source), any(key in keys for key in x.keys))
-    ).caller
-    names = [function.partition("::")[2] for _, function in caller.path] or ["call"]
-    # An inner function is usually the wrapper of a decorator.
-    return next((name for name in names if "<locals>" not in name), names[-1].rpartition(".")[2])
+
+    def relevance(sent: Sent) -> tuple[bool, bool]:
+        has_call_site = bool(sent.caller.source)
+        uses_keys = any(key in keys for key in sent.keys)
+        return has_call_site, uses_keys
+
+    caller = max(call.requests, key=relevance).caller
+    if not caller.path:
+        return "call"
+    for _, function in caller.path:
+        _, _, name = function.partition("::")
+        if "<locals>" not in name:  # An inner function is usually the wrapper of a decorator.
+            return name
+    return name.split(".")[-1]  # All are inner functions, so use the bare name of the last.
 
 
 def columns_of(run: Run, order: Sequence[int], names: Sequence[str], rows: Sequence[Sent]) -> Iterator[str]:
-    """One line for each of the requests in `rows`."""
-    columns = {sent: at for at, number in enumerate(order) for sent in run.calls[number].requests}
-    cells = [(columns[sent], _cell_of(sent)) for sent in rows if sent in columns]
-    heads = [f"{_letter(at)}: {names[number]}" for at, number in enumerate(order)]
-    width = 3 + max(map(len, [*heads[:-1], *(text for at, text in cells if at < len(order) - 1)]))
-    yield "".join(head.ljust(width) for head in heads).rstrip()
-    yield from (" " * width * at + text for at, text in cells)
-    if hidden := len(columns) - len(cells):
+    """Yield a header, and a line for each request in `rows`, indented to the column of its call.
+
+    `order` has the index of the call in each column, and `names` the name for each such index.
+    """
+    headers = []
+    column_of: dict[Sent, int] = {}
+    for column, call_index in enumerate(order):
+        headers.append(f"{_letter(column)}: {names[call_index]}")
+        for sent in run.calls[call_index].requests:
+            column_of[sent] = column
+    cells = [(column_of[sent], _cell_of(sent)) for sent in rows if sent in column_of]
+
+    last_column = len(order) - 1
+    padded_texts = headers[:last_column] + [text for column, text in cells if column < last_column]
+    width = max(map(len, padded_texts)) + _COLUMN_GAP
+
+    yield "".join(header.ljust(width) for header in headers).rstrip()
+    for column, text in cells:
+        yield " " * (width * column) + text
+    if hidden := len(column_of) - len(cells):
         yield f"(and {counted(hidden, 'other request')})"
 
 
 def _cell_of(sent: Sent) -> str:
-    request, reply = request_text(list(sent.words[0])), reply_text(sent.reply)
+    """The call site, the request and its reply, such as `shop.py:31 GET n -> 4`."""
+    request = request_text(list(sent.words[0]))
+    reply = reply_text(sent.reply)
     if sent.command == "exec":
-        request, reply = "EXEC", "(as above)" if isinstance(sent.reply, tuple) else reply
+        request = "EXEC"
+        if isinstance(sent.reply, tuple):  # The commands of the transaction show their own replies.
+            reply = "(as above)"
     elif sent.effect is Effect.NONE and sent.reply is None:
         reply = "(waits)" if sent.ending is When.WAITING else "QUEUED"
     return f"{os.path.basename(sent.caller.source)} {_cut(request, 40)} -> {_cut(reply, 16)}"
@@ -85,15 +140,16 @@ def outcomes_of(
 
     The `varying` fields of a hash come last, so that they do not hide the difference.
     """
-    results = [
-        [f"{_letter(at)} {text}" for text in _contrasted([_result_of(run.calls[number]) for run in runs])]
-        for at, number in enumerate(order)
-    ]
-    values = [
-        [f"{word_text(key)} {text}" for text in _values_of(runs, key, varying)] for key in keys[:_MOST_KEYS]
-    ]
-    for at in range(len(runs)):
-        yield "; ".join([", ".join(each[at] for each in results), *(each[at] for each in values)])
+    results_by_run: list[list[str]] = [[] for _ in runs]
+    for column, call_index in enumerate(order):
+        texts = _contrasted([_result_of(run.calls[call_index]) for run in runs])
+        for results, text in zip(results_by_run, texts, strict=True):
+            results.append(f"{_letter(column)} {text}")
+    lines = [", ".join(results) for results in results_by_run]
+    for key in keys[:_MOST_KEYS]:
+        texts = _contrasted([_final_state_text(run, key, varying) for run in runs])
+        lines = [f"{line}; {word_text(key)} {text}" for line, text in zip(lines, texts, strict=True)]
+    yield from lines
 
 
 def _result_of(call: Call) -> str:
@@ -102,37 +158,62 @@ def _result_of(call: Call) -> str:
     return f"returns {result_text(call.result)}" if call.has_ended else "does not end"
 
 
-def _values_of(runs: Sequence[Run], key: bytes, varying: Collection[object]) -> list[str]:
-    return _contrasted(
-        [_state_text(x.whole.after[key], varying) if key in x.whole.after else "is unchanged" for x in runs]
-    )
-
-
-def _state_text(state: KeyState | None, varying: Collection[object]) -> str:
+def _final_state_text(run: Run, key: bytes, varying: Collection[object]) -> str:
+    """The state of a key after a run, such as `= [a b]` or `is deleted`."""
+    if key not in run.whole.after:
+        return "is unchanged"
+    state = run.whole.after[key]
     if state is None:
         return "is deleted"
-    if not state.items or state.items[0][0] is None:
+    content = _content_text(state, varying)
+    if content is None:
         return f"is a {state.type} of size {state.size}"
-    items = sorted(state.items, key=lambda item: state.type == "hash" and item[0] in varying)
-    words = [each for item in items for each in item if each is not None]
-    text = " ".join(
-        repr(each)[2:-1] or '""' if isinstance(each, bytes) else reply_text(each) for each in words
-    )
-    if state.type == "string" and len(text) > _WIDTH:
-        return f"({state.size} bytes) = {text}"
-    return f"= {text}" if state.type == "string" else f"= [{text}]"
+    if state.type != "string":
+        return f"= [{content}]"
+    if len(content) > _WIDTH:
+        return f"({state.size} bytes) = {content}"
+    return f"= {content}"
+
+
+def _content_text(state: KeyState, varying: Collection[object]) -> str | None:
+    """The elements of a key, with the `varying` fields of a hash last; None if they were not recorded."""
+    if not state.items:
+        return None
+    steady_texts = []
+    varying_texts = []
+    for element, value in state.items:
+        if element is None:  # Only a digest is recorded for this type.
+            return None
+        text = _element_text(element)
+        if value is not None:
+            text += f" {_element_text(value)}"
+        if state.type == "hash" and element in varying:
+            varying_texts.append(text)
+        else:
+            steady_texts.append(text)
+    return " ".join(steady_texts + varying_texts)
+
+
+def _element_text(element: Value) -> str:
+    if not isinstance(element, bytes):
+        return reply_text(element)
+    if not element:
+        return '""'
+    return repr(element)[2:-1]  # without the b and the quotes
 
 
 def _contrasted(texts: list[str]) -> list[str]:
     """Cut texts to a width. If that would hide their first difference, skip a part of what they share."""
-    shared = len(os.path.commonprefix(texts)) if len(set(texts)) > 1 else 0  # noqa: RUF071 - no paths
-    if shared > _WIDTH - 10:
-        texts = [f"{text[:11]}...{text[shared - 16 :]}" for text in texts]
+    shared_length = len(os.path.commonprefix(texts))  # noqa: RUF071 - no paths
+    are_different = len(set(texts)) > 1
+    if are_different and shared_length > _WIDTH - 10:
+        # Keep the beginning, and some context before the difference.
+        texts = [f"{text[:11]}...{text[shared_length - 16 :]}" for text in texts]
     return [_cut(text, _WIDTH) for text in texts]
 
 
-def _letter(number: int) -> str:
-    return chr(ord("A") + number)
+def _letter(column: int) -> str:
+    return chr(ord("A") + column)
 
 
 def _cut(text: str, width: int) -> str:

@@ -26,7 +26,7 @@ NO_REQUESTS: Final = (
 
 
 def quoted(run: Run, text: str) -> str:
-    """A text of the user, as the report of a run may show it."""
+    """The user's text without the passwords of a run, so that a report can show it."""
     return quotable(text, run.passwords)
 
 
@@ -36,7 +36,7 @@ def sent_text(sent: Sent) -> str:
 
 
 def listener_text(listener: Listener) -> str:
-    """Whether a client has waited again after the fault."""
+    """A line that tells whether a client has waited again after the fault."""
     verb = "did not come" if listener.is_absent else "came"
     return f"the client that waited in `{request_text(list(listener.request))}` {verb} back"
 
@@ -45,53 +45,77 @@ def reply_text(reply: Value) -> str:
     """A reply in one line."""
     if isinstance(reply, tuple):
         return f"[{' '.join(map(reply_text, reply))}]"
-    return word_text(reply) if isinstance(reply, bytes) else "nil" if reply is None else result_text(reply)
+    if isinstance(reply, bytes):
+        return word_text(reply)
+    if reply is None:
+        return "nil"
+    return result_text(reply)
 
 
 def result_text(value: Value) -> str:
     """The result of a call in one line, much as Python would show it."""
     match value:
         case tuple():
-            text = f"[{', '.join(map(result_text, value))}]"
+            return "[" + ", ".join(map(result_text, value)) + "]"
         case Composite("dict", fields):
-            text = f"{{{', '.join(f'{result_text(name)}: {result_text(each)}' for name, each in fields)}}}"
+            items = [f"{result_text(key)}: {result_text(item)}" for key, item in fields]
+            return "{" + ", ".join(items) + "}"
         case Composite("set", fields):
-            text = f"{{{', '.join(result_text(member) for member, _ in fields)}}}"
+            members = [result_text(member) for member, _ in fields]
+            return "{" + ", ".join(members) + "}"
         case Composite(kind, fields):
-            text = f"{kind}({', '.join(f'{name!s}={result_text(each)}' for name, each in fields)})"
+            attributes = [f"{name!s}={result_text(attribute)}" for name, attribute in fields]
+            return f"{kind}({', '.join(attributes)})"
         case Response(status, body):
             words = body.decode(errors="replace").split() if isinstance(body, bytes) else ()
-            text = " ".join([str(status), *words])
+            return " ".join([str(status), *words])
         case Digest(size):
-            text = f"({size} bytes)"
+            return f"({size} bytes)"
         case ErrorReply(code):
-            text = code
+            return code
+        case int() if value.bit_length() > 1000:  # Python limits the length of decimal numbers.
+            return hex(value)
         case _:
-            text = hex(value) if isinstance(value, int) and value.bit_length() > 1000 else repr(value)
-    return text
+            return repr(value)
 
 
 def condition_of(run: Run, *, with_line: bool = True) -> str:
     """The fault of a run in words, such as "when the reply to request 4, `INCR n` (shop.py:31), is lost"."""
-    point, hit = run.injection.point, run.hit
+    point = run.injection.point
+    hit = run.hit
     if point is None or hit is None:
         return f"although the fault {point} has not happened"
-    line = hit.caller.line if with_line else ""
-    request = f"request {hit.number}, `{sent_text(hit)}`{f' ({line})' if line else ''},"
-    return "when " + point.fault.text.format(request, when=run.injection.when.value).removesuffix(",")
+    request = f"request {hit.number}, `{sent_text(hit)}`"
+    if with_line and hit.caller.line:
+        request += f" ({hit.caller.line})"
+    clause = point.fault.text.format(f"{request},", when=run.injection.when.value)
+    return "when " + clause.removesuffix(",")  # The request may end the clause.
 
 
 def notes_on(chosen: Collection[str], possible: Collection[str], *, for_run: bool) -> list[str]:
     """Lines on the `chosen` kinds that were not `possible` at any request, or are weaker on this system."""
-    missing: dict[Need, dict[str, None]] = {}
-    for fault in Fault:
-        lacks_write = fault is Fault.LOST_WRITE and Fault.DEAD.kind in possible
-        need = Need("a request that changes data") if lacks_write else fault.need
-        if need is not None and fault.kind in chosen and fault.kind not in possible:
-            missing.setdefault(need, {})[fault.kind] = None
     lines = []
-    for need, kinds in missing.items():
+    for need, kinds in _unmet_needs(chosen, possible).items():
+        line = f"Not tried: {', '.join(kinds)}. Requires {need.what}."
         option = need.for_run if for_run else need.for_python
-        lines.append(f"Not tried: {', '.join(kinds)}. Requires {need.what}.{option and f' Use {option}.'}")
-    is_weaker = not CAN_DROP and any(kind in possible for kind in kinds_with(Trait.SILENT))
-    return lines + [NO_TRUE_BLACK_HOLE] * is_weaker
+        if option:
+            line += f" Use {option}."
+        lines.append(line)
+    if not CAN_DROP and any(kind in possible for kind in kinds_with(Trait.SILENT)):
+        lines.append(NO_TRUE_BLACK_HOLE)
+    return lines
+
+
+def _unmet_needs(chosen: Collection[str], possible: Collection[str]) -> dict[Need, list[str]]:
+    """The `chosen` kinds of faults that were not `possible`, grouped by their requirement."""
+    unmet: dict[Need, list[str]] = {}
+    for fault in Fault:
+        need = fault.need
+        if need is None or fault.kind not in chosen or fault.kind in possible:
+            continue
+        if fault is Fault.LOST_WRITE and Fault.DEAD.kind in possible:  # The servers can fail over.
+            need = Need("a request that changes data")
+        kinds = unmet.setdefault(need, [])
+        if fault.kind not in kinds:
+            kinds.append(fault.kind)
+    return unmet

@@ -19,17 +19,36 @@ _SMALL_STEPS: Final = ("+failover-state", "+slave", "-slave", "+config-update", 
 def short_story(events: Sequence[Event]) -> list[str]:
     """One line for each distinct event, from the last request with a fault on, without details.
 
-    The middle of a long story is left out.
+    The middle of a long timeline is left out.
     """
-    begin = max((at for at, event in enumerate(events) if event.kind == "request_hit"), default=0)
-    equal: dict[str, list[Event]] = {}
-    for event in events[begin:]:
-        if event.kind not in _DETAILS and not str(event.fields.get("channel")).startswith(_SMALL_STEPS):
-            equal.setdefault(event.what, []).append(event)
-    lines = []
-    for first, *others in equal.values():
-        nodes = {event.node for event in others} - {first.node}
-        lines.append(f"{first} (and {counted(len(nodes), 'more node')})" if nodes else str(first))
-    if len(lines) > _FIRST_LINES + _LAST_LINES + 1:
-        lines[_FIRST_LINES:-_LAST_LINES] = [f"   ... {len(lines) - _FIRST_LINES - _LAST_LINES} more events"]
-    return lines
+    equal_events: dict[str, list[Event]] = {}
+    for event in _since_last_hit(events):
+        if not _is_detail(event):
+            equal_events.setdefault(event.what, []).append(event)
+    lines = [_line_for(group) for group in equal_events.values()]
+    hidden_count = len(lines) - _FIRST_LINES - _LAST_LINES
+    if hidden_count <= 1:  # The notice would take a line, too.
+        return lines
+    return [*lines[:_FIRST_LINES], f"   ... {hidden_count} more events", *lines[-_LAST_LINES:]]
+
+
+def _since_last_hit(events: Sequence[Event]) -> Sequence[Event]:
+    """The events from the last request with a fault on; all of them if there is no such request."""
+    for index in reversed(range(len(events))):
+        if events[index].kind == "request_hit":
+            return events[index:]
+    return events
+
+
+def _is_detail(event: Event) -> bool:
+    channel = str(event.fields.get("channel"))
+    return event.kind in _DETAILS or channel.startswith(_SMALL_STEPS)
+
+
+def _line_for(equal_events: list[Event]) -> str:
+    """The first of some equal events, with the number of other nodes that have had it."""
+    first, *others = equal_events
+    other_nodes = {event.node for event in others} - {first.node}
+    if other_nodes:
+        return f"{first} (and {counted(len(other_nodes), 'more node')})"
+    return str(first)
