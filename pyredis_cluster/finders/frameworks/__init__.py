@@ -15,17 +15,17 @@ from pyredis_cluster.finders.frameworks.httpx import Httpx
 from pyredis_cluster.finders.values import value_of
 
 _ALL: Final = (Aiohttp(), Celery(), Click(), Django(), Flask(), Httpx())
-TRANSPARENT: Final = frozenset(name for each in _ALL for name in each.transparent)
-DISPATCHERS: Final = tuple(name for each in _ALL for name in each.dispatchers)
+TRANSPARENT: Final = frozenset(name for framework in _ALL for name in framework.transparent)
+DISPATCHERS: Final = tuple(name for framework in _ALL for name in framework.dispatchers)
 
 
 def in_use() -> list[Framework]:
     """The frameworks that have been imported."""
-    return [each for each in _ALL if any(name in sys.modules for name in each.packages)]
+    return [framework for framework in _ALL if any(name in sys.modules for name in framework.packages)]
 
 
 def outcome_of(result: object) -> Outcome:
-    """What the test sees of the result of a call."""
+    """The value of a call's result, and any exception that a framework has caught in that call."""
     for framework in in_use():
         if framework.defines(result, framework.result_class):
             return framework.outcome_of(result)

@@ -12,10 +12,10 @@ class Aiohttp(Framework):
 
     packages = ("aiohttp",)
     result_class = "ClientResponse"
-    transparent = tuple(f"_BaseRequestContextManager.{name}" for name in ("__aenter__", "send"))
+    transparent = ("_BaseRequestContextManager.__aenter__", "_BaseRequestContextManager.send")
 
     def outcome_of(self, result: Any) -> Outcome:
-        # The test has not read the body yet, so it must stay in the buffer.
-        return http_outcome(
-            result.status, result.headers, result._body or b"".join(getattr(result.content, "_buffer", ()))
-        )
+        body = result._body
+        if not body:  # The test has not read the body yet, so it must stay in the buffer.
+            body = b"".join(getattr(result.content, "_buffer", ()))
+        return http_outcome(result.status, result.headers, body)

@@ -31,8 +31,13 @@ class Framework:
 
     def defines(self, instance: object, name: str) -> bool:
         """Whether an object is an instance of the framework's class with this name."""
-        kinds = [kind for kind in type(instance).__mro__ if kind.__name__ == name]
-        return any(kind.__module__.partition(".")[0] in self.packages for kind in kinds)
+        for base in type(instance).__mro__:
+            if base.__name__ != name:
+                continue
+            package, _, _ = base.__module__.partition(".")
+            if package in self.packages:
+                return True
+        return False
 
     def outcome_of(self, result: Any) -> Outcome:
         """Read an instance of `result_class`."""
@@ -56,6 +61,7 @@ class Framework:
 
 def http_outcome(status: int, headers: Any, body: object) -> Outcome:
     """The outcome for an HTTP response. A redirection has its target in place of the body."""
-    if status // 100 == 3:
+    if 300 <= status < 400:
         body = headers.get("Location", "").encode()
-    return Response(status, value_of(body), status >= 400, status == 500), None
+    response = Response(status, value_of(body), is_error=status >= 400, is_crash=status == 500)
+    return response, None

@@ -20,10 +20,12 @@ class Celery(Framework):
 
     def outcome_of(self, result: Any) -> Outcome:
         value = result.result
-        return (None, value) if isinstance(value, BaseException) else (value_of(value), None)
+        if isinstance(value, BaseException):
+            return None, value
+        return value_of(value), None
 
     def clean_up(self) -> None:
-        """If a worker does not stop in time, its fixture leaves a flag set that stops all later workers."""
+        """Reset the stop flags. A worker that stops too late leaves them set, which stops later workers."""
         if state := sys.modules.get("celery.worker.state"):
             vars(state).update(should_stop=None, should_terminate=None)
 
@@ -31,9 +33,8 @@ class Celery(Framework):
     def overlapping(self) -> Iterator[ThreadSetUp]:
         """Restore the global flag that each eager task sets while it runs."""
         state = sys.modules.get("celery._state")
-        with (
-            patch.object(state, "_task_join_will_block", False, create=True)
-            if state
-            else contextlib.nullcontext()
-        ):
+        if state is None:
+            yield contextlib.nullcontext
+            return
+        with patch.object(state, "_task_join_will_block", False, create=True):
             yield contextlib.nullcontext

@@ -19,8 +19,10 @@ class Click(Framework):
     result_class = "Result"
 
     def outcome_of(self, result: Any) -> Outcome:
+        # SystemExit only carries the exit code.
         error = result.exception if isinstance(result.exception, Exception) else None
-        return Response(result.exit_code, value_of(result.stdout_bytes), bool(result.exit_code)), error
+        response = Response(result.exit_code, value_of(result.stdout_bytes), is_error=bool(result.exit_code))
+        return response, error
 
     @contextlib.contextmanager
     def overlapping(self) -> Iterator[ThreadSetUp]:

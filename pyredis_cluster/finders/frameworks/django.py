@@ -7,6 +7,7 @@ import contextlib
 import copy
 import sys
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 from unittest.mock import patch
 
@@ -28,7 +29,8 @@ class Django(Framework):
     client_class = "RequestFactory"
 
     def outcome_of(self, result: Any) -> Outcome:
-        return http_outcome(result.status_code, result, b"".join(vars(result).get("_container", ())))
+        chunks = vars(result).get("_container", ())  # A streaming response has none.
+        return http_outcome(result.status_code, headers=result, body=b"".join(chunks))
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         twin = copy.copy(client)
@@ -43,29 +45,46 @@ class Django(Framework):
             yield contextlib.nullcontext
             return
         db = sys.modules["django.db"]
-        shared = [each for each in db.connections.all() if each.in_atomic_block]
+        shared = [connection for connection in db.connections.all() if connection.in_atomic_block]
+        with _shared_and_rolled_back(db, shared), _noting_row_locks(db) as locking:
+            yield partial(_using_connections, db, shared)
+        for connection in locking:
+            # Calls that share a connection also share its locks.
+            if connection in shared or not connection.features.has_select_for_update:
+                raise NotReachedError(NO_ROW_LOCKS)
 
-        @contextlib.contextmanager
-        def connected() -> Iterator[None]:
-            for each in shared:
-                db.connections[each.alias] = each
-            yield
-            for each in set(db.connections.all()).difference(shared):
-                each.close()
 
-        queries, locked = db.models.QuerySet, []
-        usual_lock = queries.select_for_update
+@contextlib.contextmanager
+def _shared_and_rolled_back(db: Any, connections: list[Any]) -> Iterator[None]:
+    """A context in which any thread may use these connections. Its end rolls back their new writes."""
+    with contextlib.ExitStack() as undoing:
+        for connection in connections:
+            connection.inc_thread_sharing()
+            undoing.callback(connection.dec_thread_sharing)
+            undoing.enter_context(db.transaction.atomic(connection.alias))
+            undoing.callback(connection.set_rollback, True)
+        yield
 
-        def lock(query: Any, *args: Any, **options: Any) -> Any:
-            locked.append(db.connections[query.db])
-            return usual_lock(query, *args, **options)
 
-        with contextlib.ExitStack() as undoing, patch.object(queries, "select_for_update", lock):
-            for each in shared:
-                each.inc_thread_sharing()
-                undoing.callback(each.dec_thread_sharing)
-                undoing.enter_context(db.transaction.atomic(each.alias))
-                undoing.callback(each.set_rollback, True)
-            yield connected
-        if any(each in shared or not each.features.has_select_for_update for each in locked):
-            raise NotReachedError(NO_ROW_LOCKS)
+@contextlib.contextmanager
+def _noting_row_locks(db: Any) -> Iterator[list[Any]]:
+    """A context that yields a list, and adds the connection of each `select_for_update` to it."""
+    connections: list[Any] = []
+    usual_lock = db.models.QuerySet.select_for_update
+
+    def lock(query: Any, *args: Any, **options: Any) -> Any:
+        connections.append(db.connections[query.db])
+        return usual_lock(query, *args, **options)
+
+    with patch.object(db.models.QuerySet, "select_for_update", lock):
+        yield connections
+
+
+@contextlib.contextmanager
+def _using_connections(db: Any, shared: list[Any]) -> Iterator[None]:
+    """A context in which this thread uses the `shared` connections. Its end closes the thread's others."""
+    for connection in shared:
+        db.connections[connection.alias] = connection
+    yield
+    for connection in set(db.connections.all()).difference(shared):
+        connection.close()

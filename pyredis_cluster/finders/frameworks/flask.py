@@ -24,12 +24,14 @@ class Flask(Framework):
 
     def outcome_of(self, result: Any) -> Outcome:
         is_finite = "Content-Length" in result.headers and not result.direct_passthrough
-        return http_outcome(result.status_code, result.headers, result.get_data() if is_finite else None)
+        body = result.get_data() if is_finite else None  # Reading a stream might never end.
+        return http_outcome(result.status_code, result.headers, body)
 
     def copy_client(self, client: Any, *, blocks_loop: bool) -> Any:
         twin = copy.copy(client)
         if jar := vars(client).get("cookie_jar"):  # before Werkzeug 2.3
-            twin.cookie_jar = copy.deepcopy(jar, {id(jar._cookies_lock): jar._cookies_lock})
+            not_copied = {id(jar._cookies_lock): jar._cookies_lock}  # A lock cannot be copied.
+            twin.cookie_jar = copy.deepcopy(jar, memo=not_copied)
         twin._cookies = copy.copy(vars(client).get("_cookies"))
         return twin
 
@@ -39,21 +41,28 @@ class Flask(Framework):
         if "flask.testing" not in sys.modules:
             yield contextlib.nullcontext
             return
-        kind = sys.modules["flask.testing"].FlaskClient
-        usual_open = kind.open
+        client_class = sys.modules["flask.testing"].FlaskClient
+        usual_open = client_class.open
 
         def open_alone(client: Any, /, *args: Any, **options: Any) -> Any:
             twin = copy.copy(client)
-            twin.preserve_context, twin._context_stack = False, contextlib.ExitStack()
-            context = contextvars.Context()
-            for variable, value in contextvars.copy_context().items():
-                if not variable.name.startswith(("flask.", "local_storage")):
-                    context.run(variable.set, value)
+            twin.preserve_context = False
+            twin._context_stack = contextlib.ExitStack()
+            context = _context_without_flask()
             request = partial(usual_open, twin, *args, **options)
             return context.run(_with_globals, client.application, _globals_of(client), request)
 
-        with patch.object(kind, "open", open_alone):
+        with patch.object(client_class, "open", open_alone):
             yield contextlib.nullcontext
+
+
+def _context_without_flask() -> contextvars.Context:
+    """A copy of the current context variables, without those of Flask and Werkzeug."""
+    context = contextvars.Context()
+    for variable, value in contextvars.copy_context().items():
+        if not variable.name.startswith(("flask.", "local_storage")):
+            context.run(variable.set, value)
+    return context
 
 
 def _globals_of(client: Any) -> dict[str, Any]:

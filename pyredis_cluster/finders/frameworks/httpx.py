@@ -22,6 +22,7 @@ class Httpx(Framework):
         twin = copy.copy(client)
         twin.cookies = client.cookies  # The setter makes a copy.
         if blocks_loop and getattr(client, "portal", None):  # Give each request its own loop, like a worker.
-            twin.portal, twin._transport = None, copy.copy(client._transport)
+            twin.portal = None
+            twin._transport = copy.copy(client._transport)
             twin._transport.portal_factory = twin._portal_factory
         return twin

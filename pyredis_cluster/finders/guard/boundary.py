@@ -71,7 +71,8 @@ class Boundary:
             return True
         if path.is_relative_to(self._project) or self._system_folder not in path.parents:
             return False
-        return _is_named_by_tempfile(path.relative_to(self._system_folder).parts[0]) is not None
+        top_name, *_ = path.relative_to(self._system_folder).parts
+        return _is_named_by_tempfile(top_name) is not None
 
     def is_in_system_folder(self, name: str) -> bool:
         """Whether a file is directly in the system's folder for temporary files."""

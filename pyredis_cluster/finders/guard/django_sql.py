@@ -52,11 +52,10 @@ class DjangoWatch:
             yield
 
     def _executes(self, connection: Any, statement: Statement) -> None:
-        if (
-            not self._boundary.is_watched
-            or statement is Statement.HARMLESS
-            or self._is_disposable(connection)
-        ):
+        """Note a write within a transaction, and report any other statement with a lasting effect."""
+        if not self._boundary.is_watched or statement is Statement.HARMLESS:
+            return
+        if self._is_disposable(connection):
             return
         if statement is Statement.WRITE and connection.in_atomic_block:
             self._written.add(connection)
@@ -64,6 +63,7 @@ class DjangoWatch:
             self._boundary.cross(NOT_ROLLED_BACK)
 
     def _commits(self, connection: Any) -> None:
+        """Report the commit of noted writes. During extra calls, roll them back first."""
         if not self._boundary.is_watched or connection not in self._written:
             return
         if self._boundary.phase is Phase.EXTRA_CALLS:
@@ -71,6 +71,7 @@ class DjangoWatch:
         self._boundary.cross(NOT_ROLLED_BACK)
 
     def _is_disposable(self, connection: Any) -> bool:
+        """Whether the database is flushed after the test, or is a temporary one of SQLite."""
         if self._is_flushed:
             return True
         name = str(connection.settings_dict["NAME"])

@@ -52,7 +52,7 @@ class FileWatch:
     @contextlib.contextmanager
     def watching_open_files(self) -> Iterator[None]:
         """A context that also sees compiled code, such as `print`, write to an open file. O(objects)."""
-        files = [each for each in gc.get_objects() if type(each) in _FILE_CLASSES]
+        files = [file for file in gc.get_objects() if type(file) in _FILE_CLASSES]
         with contextlib.ExitStack() as patches:
             for file in files:
                 patches.enter_context(patch.object(file, "write", _seen_by_profiler(file.write)))
@@ -60,13 +60,17 @@ class FileWatch:
 
     def writes_to(self, file: object) -> None:
         """Check the object of one of the `WRITING_METHODS`, which may have been opened long ago."""
-        if file is os.write.__self__:  # type: ignore[attr-defined]
+        is_os_module = file is os.write.__self__  # type: ignore[attr-defined]
+        if is_os_module:
             self._writes_to_descriptor()
         if isinstance(file, _csv.Writer):  # It only keeps the `write` method of its file.
             for method in gc.get_referents(file):
                 self.writes_to(getattr(method, "__self__", None))
-        if not isinstance(file, io.IOBase):
-            return
+        if isinstance(file, io.IOBase):
+            self._writes_to_stream(file)
+
+    def _writes_to_stream(self, file: io.IOBase) -> None:
+        """Check a write to a file object. A pipe leads to another process; standard streams are allowed."""
         buffer = getattr(file, "buffer", file)
         raw = getattr(buffer, "raw", buffer)
         if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
@@ -77,11 +81,13 @@ class FileWatch:
             self._uses_process()
 
     def _writes_to_descriptor(self) -> None:
+        """Report a call of `os.write`, unless our servers or `tempfile` make it."""
         # The arguments of `os.write` cannot be seen, so its file may be any.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
             self._boundary.cross(_FILES)
 
     def _opens(self, path: Any, mode: object, flags: int) -> None:
+        """Check a file that is opened for writing."""
         # `tempfile` opens the folder in which it then creates its file.
         if flags & _WRITING_FLAGS and not os.path.isdir(path):
             self._changes(path)
@@ -91,10 +97,12 @@ class FileWatch:
             self._changes(path)
 
     def _makes_temporary(self, path: Any) -> None:
+        """Allow changes to a path that `tempfile` creates in the system's temporary folder."""
         if self._boundary.is_in_system_folder(os.fsdecode(path)):
             self._boundary.add_temporary(os.fsdecode(path))
 
     def _removes(self, path: Any, folder_fd: int) -> None:
+        """Check a removal. `folder_fd` is negative unless the path is relative to an open folder."""
         # `rmtree` removes by relative names, and its folder was checked.
         if folder_fd < 0 or not is_called_by("shutil"):
             self._changes(path)
@@ -104,12 +112,14 @@ class FileWatch:
         self._changes(target)
 
     def _changes(self, path: Any, *_: object) -> None:
+        """Report a change to a named file, unless it is temporary, a log, or belongs to our servers."""
         if isinstance(path, int) or self._boundary.is_temporary(os.fsdecode(path)):
             return
         if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
             self._boundary.cross(_FILES)
 
     def _signals(self, pid: int, number: int) -> None:
+        """Report a signal to another process. Signal 0 only asks whether that exists."""
         if number != 0 and pid != os.getpid():
             self._uses_process()
 
@@ -118,7 +128,7 @@ class FileWatch:
 
 
 def _seen_by_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:
-    """A profile function sees only the calls that Python code makes."""
+    """Wrap `write` in Python code, because a profile function sees only the calls from such code."""
 
     def write_from_python(data: Any) -> int:
         return write(data)

@@ -88,8 +88,12 @@ class Guard:
 
     @contextlib.contextmanager
     def _watching(self, phase: Phase, *, then: Phase) -> Iterator[None]:
-        before, for_threads = sys.getprofile(), threading.getprofile()
-        self._our_threads = {each.ident for each in threading.enumerate() if each.name == "pyredis-cluster"}
+        """A context in which this guard gets audit and profile events. `then` is the phase after it."""
+        previous_profile = sys.getprofile()
+        previous_thread_profile = threading.getprofile()
+        self._our_threads = {
+            thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
+        }
         self._boundary.phase = phase
         self._is_on = True
         threading.setprofile(self._profile)
@@ -101,8 +105,9 @@ class Guard:
             _WATCHING.remove(self)
             self._is_on = False
             self._boundary.phase = then
-            sys.setprofile(before if callable(before) else None)  # That of cProfile cannot be set again.
-            threading.setprofile(for_threads)
+            # The profiler of cProfile is not callable, and cannot be set again.
+            sys.setprofile(previous_profile if callable(previous_profile) else None)
+            threading.setprofile(previous_thread_profile)
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Check an event of any thread."""
@@ -115,6 +120,7 @@ class Guard:
             handler(*arguments)
 
     def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
+        """Check each call of a function with a watched name. Threads may call this after the watch."""
         if not self._is_on:
             _stop_if_abandoned(frame)
         elif event == "c_call":
@@ -124,6 +130,7 @@ class Guard:
             self._enters(frame)
 
     def _calls_compiled(self, function: Any, caller: FrameType) -> None:
+        """Check whether a compiled function writes to a file, uses a SQL driver, or fills a queue."""
         name = function.__name__
         if name in WRITING_METHODS:
             self._files.writes_to(function.__self__)
@@ -133,6 +140,7 @@ class Guard:
             self._handovers.check(caller)
 
     def _enters(self, frame: FrameType) -> None:
+        """Check whether a Python function belongs to a SQL driver, or hands work to the background."""
         code = frame.f_code
         if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
             check_driver_call(None, self._boundary)

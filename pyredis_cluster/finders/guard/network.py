@@ -11,7 +11,7 @@ import socket
 import ssl
 import stat
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
@@ -54,26 +54,33 @@ class NetworkWatch:
             yield
 
     def _checking_peer(self, send: Any) -> Any:
+        """Wrap a socket's `send` method, so that it first checks the socket's peer."""
+
         def checked(sender: socket.socket, *args: Any, **options: Any) -> Any:
             self._uses(sender)
             return send(sender, *args, **options)
 
         return checked
 
-    def _watching_loops(self, kind: Any) -> contextlib.AbstractContextManager[object]:
-        create_connection = kind.create_connection
+    def _watching_loops(self, loop_class: Any) -> contextlib.AbstractContextManager[object]:
+        """A context in which the event loops of this class check each new connection's address."""
+        create_connection = loop_class.create_connection
 
         def checked(loop: Any, factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
             if host and port:
                 self._reaches((host, int(port)))
             return create_connection(loop, factory, host, port, **options)
 
-        return patch.object(kind, "create_connection", checked)
+        return patch.object(loop_class, "create_connection", checked)
 
     def _uses(self, sender: socket.socket, address: Any = None) -> None:
-        self._reaches(address or _peer_of(sender))
+        """Check the address that a socket connects or sends to, by default its peer."""
+        if not address:
+            address = _peer_of(sender)
+        self._reaches(address)
 
     def _reaches(self, address: Any) -> None:
+        """Report the use of an outside address, except by our servers or an ORM, which has its own watch."""
         if not self._boundary.is_watched or self._is_own(address):
             return
         if not is_called_by("pyredis_cluster.server", *ORMS):
@@ -86,34 +93,48 @@ class NetworkWatch:
         if isinstance(address, tuple) and not _is_this_host(address[0]):
             return False
         if _end_of(address) not in self._own_ends:
-            self._own_ends.update(_end_of(each.address) for each in _open_sockets())
+            self._own_ends.update(_end_of(opened.address) for opened in _open_sockets())
         return _end_of(address) in self._own_ends
 
     def unwatched_connection(self) -> Obstacle | None:
         """The obstacle if compiled code has a TCP connection to the outside, whose use cannot be seen."""
         peers = {
-            each.fd: each.peer
-            for each in _open_sockets()
-            if isinstance(each.peer, tuple) and not self._is_own(each.peer)
+            opened.fd: opened.peer
+            for opened in _open_sockets()
+            if isinstance(opened.peer, tuple) and not self._is_own(opened.peer)
         }
         if not peers:
             return None
-        for fd in sorted(peers.keys() - _watched_descriptors()):
-            return Obstacle(f"compiled code has a connection to {_text_of(peers[fd])}", MOCK_IT)
-        return None
+        unwatched_fds = peers.keys() - _watched_descriptors()
+        if not unwatched_fds:
+            return None
+        peer = peers[min(unwatched_fds)]
+        return Obstacle(f"compiled code has a connection to {_text_of(peer)}", MOCK_IT)
 
 
 def _open_sockets() -> Iterator[_OpenSocket]:
-    descriptors = (
-        map(int, os.listdir(_DESCRIPTORS)) if os.path.isdir(_DESCRIPTORS) else _watched_descriptors()
-    )
-    for fd in descriptors:
+    """Yield the sockets of this process."""
+    for fd in _open_descriptors():
         with contextlib.suppress(OSError, ValueError):  # It was closed meanwhile.
-            if sys.platform == "win32" or (fd > _LAST_STANDARD_FD and stat.S_ISSOCK(os.fstat(fd).st_mode)):
+            # On Windows, `fstat` does not accept a socket.
+            if sys.platform == "win32" or _is_socket(fd):
                 yield _describe(fd)
 
 
+def _open_descriptors() -> Iterable[int]:
+    """All descriptors of this process if the system lists them, or else those of Python's connections."""
+    if os.path.isdir(_DESCRIPTORS):
+        return map(int, os.listdir(_DESCRIPTORS))
+    return _watched_descriptors()
+
+
+def _is_socket(fd: int) -> bool:
+    """Whether a descriptor is a socket, and not a standard stream. Raises OSError."""
+    return fd > _LAST_STANDARD_FD and stat.S_ISSOCK(os.fstat(fd).st_mode)
+
+
 def _describe(fd: int) -> _OpenSocket:
+    """Read both addresses of a socket, without closing it or changing its mode. Raises OSError."""
     was_blocking = sys.platform != "win32" and os.get_blocking(fd)
     borrowed = _socket.socket(fileno=fd)
     try:
@@ -127,14 +148,14 @@ def _describe(fd: int) -> _OpenSocket:
 def _watched_descriptors() -> set[int]:
     """The descriptors of Python's sockets, and of the connections of SQL drivers. O(objects)."""
     objects = gc.get_objects()
-    kinds = {
+    connection_classes = {
         kind for kind in set(map(type, objects)) if issubclass(kind, _socket.socket) or is_of_driver(kind)
     }
     descriptors = set()
-    for each in objects:
-        if type(each) in kinds:
+    for instance in objects:
+        if type(instance) in connection_classes:
             with contextlib.suppress(Exception):  # It is closed, or no connection.
-                descriptors.add(each.fileno())
+                descriptors.add(instance.fileno())
     return descriptors
 
 
@@ -150,13 +171,21 @@ def _is_this_host(host: str) -> bool:
         address = ipaddress.ip_address(host)
     except ValueError:
         return host in ("", "localhost")
-    address = getattr(address, "ipv4_mapped", None) or address
+    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
+        address = address.ipv4_mapped
     return address.is_loopback or address.is_unspecified
 
 
 def _end_of(address: Any) -> object:
-    return address[1] if isinstance(address, tuple) else address
+    """The port of an IP address, or the path of a Unix socket."""
+    if not isinstance(address, tuple):
+        return address
+    _, port, *_ = address
+    return port
 
 
 def _text_of(address: Any) -> str:
-    return f"{address[0]}:{address[1]}" if isinstance(address, tuple) else os.fsdecode(address)
+    if not isinstance(address, tuple):
+        return os.fsdecode(address)
+    host, port, *_ = address
+    return f"{host}:{port}"

@@ -33,6 +33,8 @@ class Rehearsal(Tracer):
 
     @contextlib.contextmanager
     def tracing(self) -> Iterator[None]:
+        """A context in which calls are traced, and the start of a timer counts as an effect."""
+
         def start(timer: threading.Timer) -> None:
             # A timer that the test cancels runs no code, but those of extra calls would not be cancelled.
             self.note_effect(BACKGROUND)
@@ -47,10 +49,11 @@ class Rehearsal(Tracer):
         return super().watch(span, frame)
 
     def note_effect(self, effect: Obstacle) -> None:
-        """Note an effect that the present thread is about to have."""
+        """Charge an effect to each span that has none yet, unless the test itself causes it between calls."""
         if self.is_on and not self.running and _is_in_test_itself():
             return
-        self._effects += [effect] * (len(self._spans) - len(self._effects))
+        uncharged_count = len(self._spans) - len(self._effects)
+        self._effects += [effect] * uncharged_count
 
     def obstacles(self) -> dict[CallId, Obstacle | None]:
         """For each call of the run, why it must not be repeated; None if it may."""

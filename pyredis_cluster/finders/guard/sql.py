@@ -67,8 +67,11 @@ def is_driver(package: str) -> bool:
 
 def is_of_driver(kind: type) -> bool:
     """Whether a class, or one of its bases, belongs to a SQL driver."""
-    modules = (getattr(base, "__module__", "") for base in type.mro(kind))
-    return any(is_driver(str(module).partition(".")[0]) for module in modules)
+    for base in type.mro(kind):
+        package, _, _ = str(getattr(base, "__module__", "")).partition(".")
+        if is_driver(package):
+            return True
+    return False
 
 
 def is_temporary_sqlite(name: str, boundary: Boundary) -> bool:
@@ -84,6 +87,7 @@ def check_driver_call(receiver: object, boundary: Boundary) -> None:
 
 
 def _is_of_temporary_sqlite(receiver: Any, boundary: Boundary) -> bool:
+    """Whether this is a connection or cursor of sqlite3 whose databases are all temporary."""
     sqlite3 = sys.modules.get("sqlite3")
     if sqlite3 is None or not isinstance(receiver, (sqlite3.Connection, sqlite3.Cursor)):
         return False

@@ -63,14 +63,18 @@ class SqlAlchemyWatch:
             _roll_back_in_driver(connection)
 
     def _begins(self, connection: Any) -> None:
-        is_extra = self._boundary.phase is Phase.EXTRA_CALLS
-        if is_extra and threading.get_ident() != self._test_thread and not self._is_disposable(connection):
+        """Note a transaction that an extra call begins in another thread than the test's."""
+        if self._boundary.phase is not Phase.EXTRA_CALLS or threading.get_ident() == self._test_thread:
+            return
+        if not self._is_disposable(connection):
             self._strangers.add(connection)
 
     def _executes(self, connection: Any, cursor: object, sql: str, *_: object) -> None:
+        """Note a write, and report it if no rollback will undo it. Also report an extra call's row lock."""
         if threading.get_ident() == self._test_thread:
             self._strangers.discard(connection)
-        phase, statement = self._boundary.phase, Statement.of(sql)
+        phase = self._boundary.phase
+        statement = Statement.of(sql)
         if phase is Phase.EXTRA_CALLS and _ROW_LOCK.search(sql):
             self._boundary.cross(NO_ROW_LOCKS)
         if phase is Phase.UNWATCHED or statement is Statement.HARMLESS or self._is_disposable(connection):
@@ -85,12 +89,16 @@ class SqlAlchemyWatch:
         self._uncommitted.add(connection)
 
     def _is_tests_transaction(self, connection: Any) -> bool:
-        """A second transaction could wait for a lock of the first forever, where not even Ctrl-C ends it."""
+        """Whether extra calls may write on a connection: it is the test's, and its engine's only writer.
+
+        A second transaction could wait for a lock of the first forever, where not even Ctrl-C ends it.
+        """
         if not self._allows_writes or connection in self._strangers:
             return False
         return all(other is connection for other in self._uncommitted if other.engine is connection.engine)
 
     def _commits(self, connection: Any, *_: object) -> None:
+        """Report the commit of noted writes. If extra calls have made them, roll them back first."""
         if connection not in self._uncommitted:
             return
         self._uncommitted.discard(connection)
@@ -99,20 +107,24 @@ class SqlAlchemyWatch:
         self._boundary.cross(NOT_ROLLED_BACK)
 
     def _rolls_back(self, connection: Any) -> None:
+        """Note that the writes on a connection are undone."""
         if connection in self._uncommitted:
             self._uncommitted.discard(connection)
             self.has_seen_rollback = True
 
     def _rolls_back_savepoint(self, connection: Any, *_: object) -> None:
+        """Count a rollback to a savepoint as a full one if the teardown of a fixture makes it."""
         if self._boundary.phase is Phase.TEARDOWN:
             self._rolls_back(connection)
 
     def _is_disposable(self, connection: Any) -> bool:
+        """Whether the database is a temporary one of SQLite."""
         name = connection.engine.url.database or ""
         return connection.dialect.name == "sqlite" and is_temporary_sqlite(name, self._boundary)
 
 
 def _commits_at_once(connection: Any) -> bool:
+    """Whether SQLAlchemy or the driver is in autocommit mode. If that cannot be told, assume so."""
     is_autocommit = getattr(connection, "_is_autocommit_isolation", None)
     if is_autocommit is None or is_autocommit() or not connection.in_transaction():
         return True

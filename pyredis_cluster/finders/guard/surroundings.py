@@ -33,6 +33,8 @@ _Matters = Callable[[object, object], bool]
 
 
 class _Namespace(NamedTuple):
+    """The `live` attributes or items of an object, and a `copy` from the earlier place."""
+
     live: Mapping[Any, object]
     copy: dict[Any, object]
     matters: _Matters
@@ -48,16 +50,16 @@ class Surroundings:
         self._place = _place_of(frames)
         self._namespaces: dict[int, _Namespace] = {}
         self._variables: dict[ContextVar[Any], object] = {}
-        modules = [each for each in list(sys.modules.values()) if type(each) is ModuleType]
+        modules = [module for module in list(sys.modules.values()) if type(module) is ModuleType]
         for module in filter(is_users_module, modules):
             self._add(module, vars(module), _is_reconfigured, _DEPTH)
         for argument in arguments:
             self._follow(argument, _is_replaced, _DEPTH)
         for module in modules:
-            self._add(module, vars(module), _is_patched, 0)
+            self._add(module, vars(module), _is_patched, depth=0)
             for value in list(vars(module).values()):
                 if issubclass(type(value), type):
-                    self._add(value, vars(value), _is_patched, 0)
+                    self._add(value, vars(value), _is_patched, depth=0)
 
     def are_unchanged(self, frames: Iterable[FrameType]) -> bool:
         """Whether the test has the same surroundings at its present place."""
@@ -68,9 +70,10 @@ class Surroundings:
         return not any(map(_has_changed, self._namespaces.values()))
 
     def _add(self, owner: object, names: Mapping[Any, object], matters: _Matters, depth: int) -> None:
+        """Copy the namespace of `owner` once, and follow its values for `depth` more levels."""
         if id(owner) in self._namespaces:
             return
-        copy = dict(dict.items(names)) if isinstance(names, dict) else dict(names)
+        copy = _copy_of(names)
         self._namespaces[id(owner)] = _Namespace(names, copy, matters)
         if depth == 0:
             return
@@ -79,6 +82,7 @@ class Surroundings:
                 self._follow(value, matters, depth - 1)
 
     def _follow(self, value: Any, matters: _Matters, depth: int) -> None:
+        """Remember the content of a value that may hold settings. Skip plain data, modules and mocks."""
         kind = type(value)
         if kind is ContextVar:
             self._variables[value] = value.get(None)
@@ -100,35 +104,50 @@ def _keeps_records(value: object) -> bool:
     return is_of_client(value) or not packages.isdisjoint(("unittest", "_pytest", "pyredis_cluster"))
 
 
+def _copy_of(names: Mapping[Any, object]) -> dict[Any, object]:
+    """A shallow copy, for which no method of a subclass of `dict` runs."""
+    if isinstance(names, dict):
+        return dict(dict.items(names))
+    return dict(names)
+
+
 def _has_changed(namespace: _Namespace) -> bool:
-    live, before, matters = namespace
-    now = dict(dict.items(live)) if isinstance(live, dict) else dict(live)
+    """Whether a name now refers to another object, in a way that matters."""
+    before = namespace.copy
+    now = _copy_of(namespace.live)
     if len(now) == len(before) and all(map(operator.is_, now.values(), before.values())):
-        return False
-    pairs = ((before.get(name), now.get(name)) for name in before.keys() | now.keys())
-    return any(old is not new and matters(old, new) for old, new in pairs)
+        return False  # This is the usual case, and much faster than the loop.
+    for name in before.keys() | now.keys():
+        old = before.get(name)
+        new = now.get(name)
+        if old is not new and namespace.matters(old, new):
+            return True
+    return False
 
 
 def _is_patched(old: object, new: object) -> bool:
-    """For libraries: a function, class or mock was replaced. They often set a missing one on first use."""
-    return old is not None and (callable(old) or callable(new) or isinstance(old, property))
+    """Whether a function, class, property or mock was replaced. In libraries, only this matters."""
+    if old is None:  # Libraries often set a missing one on first use.
+        return False
+    return callable(old) or callable(new) or isinstance(old, property)
 
 
 def _is_replaced(old: object, new: object) -> bool:
-    """For a call's arguments, whose data may change: also a switch, or an object of another class."""
+    """Whether a change in a call's arguments matters: a patch, a switch, or an object of another class."""
     if _is_patched(old, new) or type(old) is bool:
         return True
     return type(old) not in _DATA and type(old) is not type(new)
 
 
 def _is_reconfigured(old: object, new: object) -> bool:
-    """For the project's own names: also a text, such as a URL."""
+    """Whether a change in the project's modules matters: a replacement, or another text such as a URL."""
     if type(old) is str and type(new) is str:
         return old != new
     return _is_replaced(old, new) or type(old) is str
 
 
 def _place_of(frames: Iterable[FrameType]) -> object:
+    """The working directory, the environment, and the `with` blocks that these frames are in."""
     blocks = set()
     for frame in frames:
         path = frame.f_code.co_filename
@@ -139,22 +158,25 @@ def _place_of(frames: Iterable[FrameType]) -> object:
 
 @lru_cache(maxsize=16)
 def _with_blocks(source: str) -> list[range]:
-    """The lines in the body of each `with` statement."""
+    """The lines in the body of each `with` statement, except for those that only assert."""
     try:
-        statements = [
-            each for each in ast.walk(ast.parse(source)) if isinstance(each, ast.With | ast.AsyncWith)
-        ]
+        tree = ast.parse(source)
     except SyntaxError:  # The file was edited meanwhile.
         return []
-    return [
-        range(each.body[0].lineno, (each.end_lineno or 0) + 1)
-        for each in statements
-        if not all(name.startswith(_ONLY_ASSERT) for name in _managers_of(each))
-    ]
+    blocks = []
+    for node in ast.walk(tree):
+        if not isinstance(node, ast.With | ast.AsyncWith):
+            continue
+        if all(name.startswith(_ONLY_ASSERT) for name in _managers_of(node)):
+            continue
+        assert node.end_lineno is not None
+        blocks.append(range(node.body[0].lineno, node.end_lineno + 1))
+    return blocks
 
 
 def _managers_of(statement: ast.With | ast.AsyncWith) -> Iterator[str]:
     """The name of each context manager, such as `raises` for `pytest.raises(KeyError)`."""
     for item in statement.items:
-        function = ast.unparse(item.context_expr).partition("(")[0]
-        yield function.rpartition(".")[2]
+        function, _, _ = ast.unparse(item.context_expr).partition("(")
+        _, _, name = function.rpartition(".")
+        yield name
