@@ -3,11 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from pyredis_cluster.finders.cluster_check.rules import RULES, Rule
 from pyredis_cluster.protocol.glob import compile_glob
 
 _ANY = "*"
+
+
+class _Entry(NamedTuple):
+    """The words of an entry. `pattern` is a glob pattern for a key, or the name of a subcommand."""
+
+    rule: str
+    command: str = _ANY
+    pattern: str = _ANY
+
+    def covers(self, rule: Rule, command: str, keys: Sequence[bytes]) -> bool:
+        """Whether each word of the entry matches a finding."""
+        container, _, subcommand = command.partition("|")
+        if self.rule not in (_ANY, rule.name):
+            return False
+        if self.command not in (_ANY, command, container):
+            return False
+        if self.pattern.lower() in (_ANY, subcommand):
+            return True
+        matches = compile_glob(self.pattern.encode())
+        return any(matches(key) for key in keys)
 
 
 class AllowList:
@@ -23,21 +44,16 @@ class AllowList:
 
     def allows(self, rule: Rule, command: str, keys: Sequence[bytes]) -> bool:
         """Whether an entry covers a finding. `command` is in lower case."""
-        container, _, subcommand = command.partition("|")
-        return any(
-            name in (_ANY, rule.name)
-            and wanted in (_ANY, command, container)
-            and (pattern.lower() in (_ANY, subcommand) or any(map(compile_glob(pattern.encode()), keys)))
-            for name, wanted, pattern in self._parsed
-        )
+        return any(entry.covers(rule, command, keys) for entry in self._parsed)
 
 
-def _parse(entry: str) -> tuple[str, str, str]:
+def _parse(entry: str) -> _Entry:
+    """Split an entry into its words, and normalize them. Raises ValueError."""
     words = entry.split() if isinstance(entry, str) else []
     if not 1 <= len(words) <= 3:
         raise ValueError(f"{entry!r} is not of the form RULE [COMMAND [KEY]]")
-    rule, command, pattern, *_ = *words, _ANY, _ANY
-    rule = rule.replace("-", "_")
+    given = _Entry(*words)
+    rule = given.rule.replace("-", "_")
     if rule != _ANY and rule not in RULES:
         raise ValueError(f"{entry!r}: there is no rule {rule!r}; choose from {', '.join(RULES)}")
-    return rule, command.lower(), pattern
+    return _Entry(rule, given.command.lower(), given.pattern)

@@ -17,9 +17,10 @@ from pyredis_cluster.execution.table import KEYLESS, ONE_KEY
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, Locate, caller_of, is_application
 from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
-from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, slots_by_key
+from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, note_caller, slots_by_key
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.finders.cluster_check.spread import Spread
+from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -66,7 +67,8 @@ class Checker:
         self._locate = locate
         self._wanted_scripts: set[bytes] = set()
         """The digests of the scripts that clients have asked for."""
-        self._always_allowed = self._allowed = allowed
+        self._always_allowed = allowed
+        self._allowed = allowed
         self._test = ""
         self.is_paused = False
         """Set while a test is repeated. The servers still report the version of the profile."""
@@ -77,12 +79,14 @@ class Checker:
         self._findings = Findings()
         self._spread = Spread()
         self._rounds: dict[str, _Round] = {}
-        self._request_count = self._allowed_count = 0
+        self._request_count = 0
+        self._allowed_count = 0
 
     def begin_test(self, test: str, allowed: AllowList) -> None:
         """Count the next requests as those of `test`, in which `allowed` accepts further cases."""
         self._findings.merge(self._of_incomplete_rounds())
-        self._rounds, self._senders = {}, {}
+        self._rounds = {}
+        self._senders = {}
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
@@ -90,61 +94,93 @@ class Checker:
         """Check a request, and run it."""
         entry = session.server.table.find(argv)
         if entry is not None and entry.takes(len(argv)) and self._checks(session):
-            keys = argv[1:2] if entry.key_mode == ONE_KEY else routed_keys(session, entry, argv)
-            found = violations.of_request(session, entry, argv, keys) if self._for_cluster else []
-            is_checked = bool(keys or found)
-            if self._for_cluster and self._is_harmless(session, entry.command.name, argv):
-                found = [each for each in found if each.rule is not rules.ONE_NODE]
-            if self.profile is not None:
-                found = _joined(of_service.of_request(self.profile, session, entry, argv), found)
-                is_checked |= entry.command.name in _OF_KEYLESS_APPLICATIONS
-            self._request_count += is_checked or bool(found)
-            self._note(session, found, keys, requests=int(entry.key_mode != KEYLESS))  # EXEC adds none.
-        server, own = session.server, session.server.service_release
-        if self.profile is not None:
-            server.service_release = self.profile.release_instead_of(server.version) or own
+            self._check_request(session, entry, argv)
+        server = session.server
+        usual_release = server.service_release
+        if self.profile is not None and (release := self.profile.release_instead_of(server.version)):
+            server.service_release = release
         try:
             proceed(session, argv)
         finally:
-            server.service_release = own
+            server.service_release = usual_release
+
+    def _check_request(self, session: Session, entry: Entry, argv: Request) -> None:
+        """Apply the rules of a cluster and of the profile to a request, and count it."""
+        command = entry.command.name
+        keys = _keys_of(session, entry, argv)
+        found = violations.of_request(session, entry, argv, keys) if self._for_cluster else []
+        is_counted = bool(keys or found)  # A handshake alone must not make the check pass.
+        if self._for_cluster:
+            self._note_wanted_scripts(command, argv)
+            if self._is_harmless(session, command, argv):
+                found = [violation for violation in found if violation.rule is not rules.ONE_NODE]
+        if self.profile is not None:
+            found = _joined(of_service.of_request(self.profile, session, entry, argv), found)
+            if found or command in _OF_KEYLESS_APPLICATIONS:
+                is_counted = True
+        if is_counted:
+            self._request_count += 1
+        # EXEC has the keys of its commands, whose requests have been counted.
+        self._count_keys(keys, requests=0 if entry.key_mode == KEYLESS else 1)
+        self._note_violations(session, found)
 
     def _checks(self, session: Session) -> bool:
+        """Whether the requests of this session are checked now."""
         return not self.is_paused and is_application(session)
+
+    def _note_wanted_scripts(self, command: str, argv: Request) -> None:
+        """Remember the digests in EVALSHA and SCRIPT EXISTS."""
+        if command in EVALSHAS:
+            self._wanted_scripts.add(argv[1].lower())
+        elif command == "script|exists":
+            self._wanted_scripts.update(digest.lower() for digest in argv[2:])
 
     def _is_harmless(self, session: Session, command: str, argv: Request) -> bool:
         """Whether this is a suite's own FLUSHDB, or a client loads a script on the node that lacked it."""
-        if command.startswith("evalsha"):
-            self._wanted_scripts.add(argv[1].lower())
-        elif command == "script|exists":
-            self._wanted_scripts.update(map(bytes.lower, argv[2:]))
-        elif command == "script|load":
-            return hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode() in self._wanted_scripts
-        elif command in ("flushdb", "flushall"):
-            caller = (self._locate or caller_of)(session.address)
+        if command == "script|load":
+            digest = hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode()
+            return digest in self._wanted_scripts
+        if command in FLUSHES:
+            caller = self._find_caller(session)
             return caller.is_own or not caller.source
         return False
 
+    def _find_caller(self, session: Session) -> Caller:
+        """The code that has sent the current request, in this process or in another."""
+        if self._locate is not None:
+            return self._locate(session.address)
+        return caller_of(session.address)
+
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Check a command of a script."""
-        if self._checks(caller):
-            keys = argv[1:2] if entry.key_mode == ONE_KEY else routed_keys(caller, entry, argv)
-            found = violations.of_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
-            if self.profile is not None:
-                found = _joined(of_service.of_script_call(self.profile, caller, script, entry, argv), found)
-            self._request_count = self._request_count or int(bool(found))  # The script may have no keys.
-            self._note(caller, found, keys, requests=0)
+        if not self._checks(caller):
+            return
+        keys = _keys_of(caller, entry, argv)
+        found = violations.of_script_call(caller, script, entry, argv, keys) if self._for_cluster else []
+        if self.profile is not None:
+            found = _joined(of_service.of_script_call(self.profile, caller, script, entry, argv), found)
+        if found and not self._request_count:  # A script without keys has not been counted.
+            self._request_count = 1
+        self._count_keys(keys, requests=0)
+        self._note_violations(caller, found)
 
-    def _note(
-        self, session: Session, found: list[violations.Violation], keys: list[bytes], *, requests: int
-    ) -> None:
+    def _count_keys(self, keys: list[bytes], *, requests: int) -> None:
+        """Count keys and requests by slot, in order to detect a hot slot."""
+        if not keys or not self._for_cluster:
+            return
         allowed = self._allowed
-        if keys and self._for_cluster:
-            is_allowed = bool(allowed.entries) and allowed.allows(rules.HOT_SLOT, "", keys)
-            self._spread.count(keys, requests, is_allowed=is_allowed)
+        is_allowed = bool(allowed.entries) and allowed.allows(rules.HOT_SLOT, "", keys)
+        self._spread.count(keys, requests, is_allowed=is_allowed)
+
+    def _note_violations(self, session: Session, found: list[violations.Violation]) -> None:
+        """Count each violation as allowed, or add it to a finding."""
+        allowed = self._allowed
         for violation in found:
-            caller = self._sender_of(session, violation) if violation.rule.source else None
-            if caller is not None and caller.is_of_suite:
-                violation = violation._replace(rule=_as_set_up(violation.rule))
+            caller = None
+            if violation.rule.source:  # A profile's rule is only a warning for the suite's own requests.
+                caller = self._sender_of(session, violation)
+                if caller.is_of_suite:
+                    violation = violation._replace(rule=_as_set_up(violation.rule))
             if allowed.entries and allowed.allows(violation.rule, violation.command, violation.keys):
                 self._allowed_count += 1
             else:
@@ -155,49 +191,56 @@ class Checker:
         subject = (session.address, violation.command)
         count, caller = self._senders.get(subject, (0, UNKNOWN))
         if count < _MOST_LOCATED or caller.is_of_suite or self._locate:
-            caller = (self._locate or caller_of)(session.address)
+            caller = self._find_caller(session)
         self._senders[subject] = count + 1, caller
         return caller
 
     def _add(self, session: Session, violation: violations.Violation, caller: Caller | None) -> None:
+        """Count a violation in its finding. `caller` is None if it has not been looked up yet."""
         keys = one_of_each_slot(violation.keys)
         shapes = sorted(set(map(shape_of, keys)))
         findings = self._findings_for(session, violation)
         finding = findings.group(violation.rule.name, command_text(violation.command), shapes)
         if not finding.count:
-            finding.example, finding.slots = request_text(*violation.requests), slots_by_key(keys)
-            rule = violation.rule
-            finding.problem, finding.advice, finding.source = rule.problem, rule.advice, rule.source
+            finding.example = request_text(*violation.requests)
+            finding.slots = slots_by_key(keys)
+            finding.problem = violation.rule.problem
+            finding.advice = violation.rule.advice
+            finding.source = violation.rule.source
         finding.count += 1
-        is_new_test = bool(self._test) and finding.tests[-1:] != [self._test]
-        # The search for the line takes longer than a request. So do it once in each test, and after the first
-        # requests of a finding only for the 64th, 128th, ...
-        is_due = is_new_test or finding.count < _MOST_LOCATED or finding.count.bit_count() == 1
-        if caller is not None or self._locate or is_due:
-            caller = caller or (self._locate or caller_of)(session.address)
+        if caller is None and self._needs_caller(finding):
+            caller = self._find_caller(session)
+        if caller is not None:
             test = caller.test if self._locate else self._test
-            for known, new in (
-                (finding.tests, test),
-                (finding.lines, caller.line),
-                (finding.functions, caller.function),
-                (finding.wrappers, caller.wrapper),
-            ):
-                if new and new not in known:
-                    known.append(new)
+            note_caller(finding, caller, test)
+
+    def _needs_caller(self, finding: Finding) -> bool:
+        """Whether to look up the caller of a finding's latest request, which is slower than a request."""
+        if self._locate is not None:  # Only the other process knows which test is running.
+            return True
+        if self._test and finding.tests[-1:] != [self._test]:  # This is the first time in this test.
+            return True
+        is_power_of_two = finding.count.bit_count() == 1
+        return finding.count < _MOST_LOCATED or is_power_of_two
 
     def _findings_for(self, session: Session, violation: violations.Violation) -> Findings:
+        """The collection for a violation. On a cluster, a command such as KEYS joins its `_Round`."""
         server = session.server
         if server.cluster is None or violation.rule not in _FOR_ALL_NODES:
             return self._findings
         nodes = cast("ClusterDriver", server.cluster).core.state.nodes.values()
-        shard_count = sum(bool(node.slot_count) for node in nodes)
+        shard_count = sum(1 for node in nodes if node.slot_count)
         round_ = self._rounds.setdefault(violation.command, _Round(shard_count))
         round_.nodes.add(server.run_id)
         return round_.findings
 
     def _of_incomplete_rounds(self) -> list[Finding]:
-        rounds = [each for each in list(self._rounds.values()) if len(each.nodes) < each.shard_count]
-        return [finding for each in rounds for finding in each.findings]
+        """The findings for commands such as KEYS that have not reached all shards."""
+        findings: list[Finding] = []
+        for round_ in list(self._rounds.values()):
+            if len(round_.nodes) < round_.shard_count:
+                findings.extend(round_.findings)
+        return findings
 
     def report(self) -> Report:
         """The findings so far."""
@@ -222,14 +265,22 @@ class Checker:
         self._allowed_count += exported["allowed"]
 
 
+def _keys_of(session: Session, entry: Entry, argv: Request) -> list[bytes]:
+    """The keys by which a cluster would route a request."""
+    if entry.key_mode == ONE_KEY:
+        return argv[1:2]
+    return routed_keys(session, entry, argv)
+
+
 def _joined(
     of_profile: list[violations.Violation], of_cluster: list[violations.Violation]
 ) -> list[violations.Violation]:
-    """Both lists, but a rule only once."""
-    names = {each.rule.name for each in of_profile}
-    return of_profile + [each for each in of_cluster if each.rule.name not in names]
+    """The violations of the profile, and those of a cluster whose rule is not among them."""
+    names = {violation.rule.name for violation in of_profile}
+    return of_profile + [violation for violation in of_cluster if violation.rule.name not in names]
 
 
 def _as_set_up(rule: rules.Rule) -> rules.Rule:
+    """Turn a profile's rule into the warning for requests that the suite itself sends."""
     problem = f"{rule.problem}. The suite itself sends it, so this matters only if the suite is to run there"
     return replace(rule, name=rules.SET_UP.name, is_error=False, problem=problem)

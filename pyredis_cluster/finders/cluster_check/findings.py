@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import word_text
+from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.cluster_check.rules import RULES
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -42,7 +43,10 @@ class Finding:
 
     def __post_init__(self) -> None:
         rule = RULES[self.rule]
-        self.problem, self.advice = self.problem or rule.problem, self.advice or rule.advice
+        if not self.problem:
+            self.problem = rule.problem
+        if not self.advice:
+            self.advice = rule.advice
 
     @property
     def is_error(self) -> bool:
@@ -52,7 +56,9 @@ class Finding:
     @property
     def entries(self) -> list[str]:
         """Its lines in a baseline."""
-        return [f"{self.rule} {each}" for each in self.functions or [self.subject]]
+        if not self.functions:
+            return [f"{self.rule} {self.subject}"]
+        return [f"{self.rule} {function}" for function in self.functions]
 
     @property
     def subject(self) -> str:
@@ -62,11 +68,33 @@ class Finding:
     def add(self, other: Finding) -> None:
         """Count the requests of another finding as part of this one."""
         if not self.count:
-            self.example, self.slots = other.example, other.slots
-            self.problem, self.advice, self.source = other.problem, other.advice, other.source
+            self.example = other.example
+            self.slots = other.slots
+            self.problem = other.problem
+            self.advice = other.advice
+            self.source = other.source
         self.count += other.count
-        for name in ("tests", "lines", "functions", "wrappers"):
-            setattr(self, name, list(dict.fromkeys(getattr(self, name) + getattr(other, name))))
+        self.tests = _distinct(self.tests + other.tests)
+        self.lines = _distinct(self.lines + other.lines)
+        self.functions = _distinct(self.functions + other.functions)
+        self.wrappers = _distinct(self.wrappers + other.wrappers)
+
+
+def note_caller(finding: Finding, caller: Caller, test: str) -> None:
+    """Add the code and the test that have sent a request to its finding, as far as they are known."""
+    _append_if_new(finding.tests, test)
+    _append_if_new(finding.lines, caller.line)
+    _append_if_new(finding.functions, caller.function)
+    _append_if_new(finding.wrappers, caller.wrapper)
+
+
+def _append_if_new(names: list[str], name: str) -> None:
+    if name and name not in names:
+        names.append(name)
+
+
+def _distinct(names: list[str]) -> list[str]:
+    return list(dict.fromkeys(names))
 
 
 def slots_by_key(keys: Sequence[bytes]) -> dict[str, int]:
@@ -84,7 +112,9 @@ class Findings:
         """Errors come first, and within a rule the most frequent findings."""
         order = list(RULES)
         groups = list(self._groups.values())
-        return iter(sorted(groups, key=lambda each: (order.index(each.rule), -each.count, each.command)))
+        return iter(
+            sorted(groups, key=lambda finding: (order.index(finding.rule), -finding.count, finding.command))
+        )
 
     def group(self, rule: str, command: str, shapes: list[str]) -> Finding:
         """The finding for such requests. A new one has the count 0."""
@@ -102,22 +132,42 @@ class Findings:
     def by_line(self) -> list[Finding]:
         """The findings in their order, with those of one rule and one line joined. This changes them."""
         joined: list[Finding] = []
-        at_lines: dict[tuple[str, ...], Finding] = {}
+        by_place: dict[_Place, Finding] = {}
         for finding in self:
-            # One line may send several commands that a service refuses, each with its own remedy.
-            places = [(finding.rule, finding.source and finding.command, line) for line in finding.lines]
-            first = next((at_lines[place] for place in places if place in at_lines), finding)
-            if not places:  # Its line was missed, and is most likely that of the same command.
-                alike = (
-                    each
-                    for each in at_lines.values()
-                    if (each.rule, each.command) == (finding.rule, finding.command)
-                )
-                first = next(alike, finding)
-            if first is finding:
+            target = _finding_to_join(finding, by_place)
+            if target is None:
+                target = finding
                 joined.append(finding)
             else:
-                first.add(finding)
-                first.shapes = list(dict.fromkeys(first.shapes + finding.shapes))
-            at_lines = dict.fromkeys(places, first) | at_lines
+                target.add(finding)
+                target.shapes = _distinct(target.shapes + finding.shapes)
+            # The latest places come first, but a known place keeps its finding.
+            by_place = dict.fromkeys(_places_of(finding), target) | by_place
         return joined
+
+
+class _Place(NamedTuple):
+    """Findings that share a place are reported as one."""
+
+    rule: str
+    command: str
+    line: str
+
+
+def _places_of(finding: Finding) -> list[_Place]:
+    """A place for each line of a finding. The command matters only for the rules of a profile."""
+    # One line may send several commands that a service refuses, each with its own fix.
+    command = finding.command if finding.source else ""
+    return [_Place(finding.rule, command, line) for line in finding.lines]
+
+
+def _finding_to_join(finding: Finding, by_place: dict[_Place, Finding]) -> Finding | None:
+    """The earlier finding that shares a place with this one, if there is any."""
+    for place in _places_of(finding):
+        if place in by_place:
+            return by_place[place]
+    if not finding.lines:  # Its line was missed, and is most likely that of the same command.
+        for earlier in by_place.values():
+            if earlier.rule == finding.rule and earlier.command == finding.command:
+                return earlier
+    return None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
@@ -11,6 +10,7 @@ from pyredis_cluster.deployment.profiles import breaches
 from pyredis_cluster.finders.callers import is_our_name
 from pyredis_cluster.finders.cluster_check import rules
 from pyredis_cluster.finders.cluster_check.violations import Violation, transaction_of
+from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.protocol.numbers import integer_or_none
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ _PROBLEMS: Final = {
     rules.DATABASE.name: "needs a database that {service} does not have",
 }
 """In place of the texts about a cluster."""
-_REMEDIES: Final = {
+_FIXES: Final = {
     "keys": "Use SCAN with MATCH: in redis-py, scan_iter().",
     "config": "Change settings in the service's console or API. Let the application go on without CONFIG, or "
     "look for an option of the library that leaves it out.",
@@ -44,69 +44,98 @@ _REMEDIES: Final = {
 
 
 def of_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> list[Violation]:
-    """What the service would refuse of a client's request. Call this before the request runs."""
+    """The rules of the service that a client's request breaks. Call this before the request runs."""
     name = breaches.full_name(entry, argv)
-    if name in _FORGIVEN or name in _OF_NODES or (name == "client|setname" and is_our_name(argv[-1])):
+    if name in _FORGIVEN or name in _OF_NODES:
+        return []
+    if name == "client|setname" and is_our_name(argv[-1]):
         return []
     if entry.subcommands and len(argv) > 1:
         return []  # This server does not know the subcommand either.
-    if breach := breaches.of_request(profile, session, entry, argv):
-        is_exec = breach.kind == "transaction"
-        name, requests = ("multi", transaction_of(session)) if is_exec else (name, [argv])
-        return [_violation(profile, breach.kind, breach.rule, name, breach.keys, requests)]
-    # On a server with the service's settings, these two need no rule of their own.
-    rule = profile.fixing("databases")
-    if rule is not None and _highest_database(name, argv) >= int(rule.value["databases"]):
-        return [_violation(profile, rules.DATABASE.name, rule, name, (), [argv])]
+    breach = breaches.of_request(profile, session, entry, argv)
+    if breach is None:
+        return _of_fixed_settings(profile, name, argv)
+    requests = [argv]
+    if breach.kind == "transaction":
+        name = "multi"
+        requests = transaction_of(session)
+    violation = Violation(rules.RULES[breach.kind], name, breach.keys, requests)
+    return [_reworded(violation, profile, breach.rule)]
+
+
+def _of_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Violation]:
+    """The violation of a request that needs a database or keyspace events which the service lacks.
+
+    These are not breaches, because a server with the service's settings needs no rule for them.
+    """
+    setting = profile.fixing("databases")
+    if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):
+        violation = Violation(rules.DATABASE, name, keys=(), requests=[argv])
+        return [_reworded(violation, profile, setting)]
     if name in ("subscribe", "psubscribe") and any(channel.startswith(b"__key") for channel in argv[1:]):
-        rule = profile.fixing("notify-keyspace-events")
-        if rule is not None and not rule.value["notify-keyspace-events"]:
-            return [_violation(profile, rules.NO_KEYSPACE_EVENTS.name, rule, name, (), [argv])]
+        setting = profile.fixing("notify-keyspace-events")
+        if setting is not None and not setting.value["notify-keyspace-events"]:
+            violation = Violation(rules.NO_KEYSPACE_EVENTS, name, keys=(), requests=[argv])
+            return [_reworded(violation, profile, setting)]
     return []
 
 
 def of_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> list[Violation]:
-    """What the service would refuse of the command `argv` in the script that `script` has started."""
+    """The rules of the service that the command `argv` breaks in the script that `script` has started."""
     breach = breaches.of_script_call(profile, caller, script, entry, argv)
     if breach is None:
         return []
+    name = breaches.full_name(entry, argv)
     if breach.rule.kind == "version":
-        kind, name = str(breach.kind), breaches.full_name(entry, argv)
-    elif breach.kind != "undeclared_key":
-        kind, name = rules.REFUSED_IN_SCRIPT.name, breaches.full_name(entry, argv)
-    elif script[2] == b"0" and profile.rule("script_needs_key"):
-        return []  # That has been reported.
+        rule = rules.RULES[breach.kind]
+    elif breach.kind == "undeclared_key":
+        script_command, _, key_count, *_ = script
+        if key_count == b"0" and profile.rule("script_needs_key"):
+            return []  # The script's own request has been reported.
+        rule = rules.UNDECLARED_KEY
+        name = script_command.decode("latin-1").lower()
     else:
-        kind, name = breach.kind, script[0].decode("latin-1").lower()
-    return [_violation(profile, kind, breach.rule, name, breach.keys, [argv])]
+        rule = rules.REFUSED_IN_SCRIPT
+    violation = Violation(rule, name, breach.keys, [argv])
+    return [_reworded(violation, profile, breach.rule)]
 
 
 def _highest_database(name: str, argv: Request) -> int:
-    words = argv[-1:] if name in ("select", "move") else argv[1:] if name == "swapdb" else []
-    if name == "copy":
-        words = [index for word, index in pairwise(argv[3:]) if word.lower() == b"db"]
-    return max((integer_or_none(word) or 0 for word in words), default=0)
+    """The highest index of a database that a request names; 0 if it names none."""
+    if name in ("select", "move"):
+        indexes = argv[-1:]
+    elif name == "swapdb":
+        indexes = argv[1:]
+    elif name == "copy":
+        indexes = [index for word, index in pairwise(argv[3:]) if word.lower() == b"db"]
+    else:
+        return 0
+    return max((integer_or_none(index) or 0 for index in indexes), default=0)
 
 
-def _violation(
-    profile: Profile, kind: str, broken: Rule, command: str, keys: Sequence[bytes], requests: list[Request]
-) -> Violation:
-    rule = rules.RULES[kind]
-    worded = replace(
+def _reworded(violation: Violation, profile: Profile, broken: Rule) -> Violation:
+    """The violation with the problem, advice and source that apply to the `broken` rule of a service."""
+    rule = violation.rule
+    problem = _PROBLEMS.get(rule.name, rule.problem)
+    reworded_rule = replace(
         rule,
-        problem=_PROBLEMS.get(kind, rule.problem).format(service=profile.title, value=broken.value),
-        advice=broken.fix or _remedy(rule, command),
+        problem=problem.format(service=profile.title, value=broken.value),
+        advice=broken.fix or _default_fix(rule, violation.command),
         source=f"{broken.source} ({broken.date})",
     )
-    return Violation(worded, command, keys, requests)
+    return violation._replace(rule=reworded_rule)
 
 
-def _remedy(rule: rules.Rule, command: str) -> str:
+def _default_fix(rule: rules.Rule, command: str) -> str:
+    """The advice for a command that breaks a rule, if the profile has none."""
     if rule is rules.REFUSED_COMMAND:
-        return _REMEDIES.get(command) or _REMEDIES.get(command.partition("|")[0], rule.advice)
-    if rule is rules.CROSS_SLOT and command.startswith(("eval", "fcall")):
+        if command in _FIXES:
+            return _FIXES[command]
+        container, _, _ = command.partition("|")
+        return _FIXES.get(container, rule.advice)
+    if rule is rules.CROSS_SLOT and command in SCRIPT_CALLS:
         return "Give the keys one hash tag. A library may have a prefix for that, such as {jobs}."
     if rule is rules.DATABASE:
         return "Use database 0, and separate the data by prefixes of the keys."

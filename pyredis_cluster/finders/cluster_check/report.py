@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -59,19 +59,20 @@ class Report:
 
     def failures(self) -> dict[str, str]:
         """The title and text of each reason for `has_failed`."""
-        blocks = [list(_lines(finding)) for finding in self.errors]
-        return (
-            {lines[0]: "\n".join(lines) for lines in blocks}
-            if self.requests
-            else {"nothing was checked": str(self)}
-        )
+        if not self.requests:
+            return {"nothing was checked": _NOTHING_SEEN}
+        return {_heading_of(finding): _text_of(finding) for finding in self.errors}
 
     def json(self) -> str:
         """The report as a JSON object with `errors`, `warnings`, `requests`, `allowed` and `known`."""
-        lists = {"errors": self.errors, "warnings": self.warnings}
-        described = {name: list(map(asdict, findings)) for name, findings in lists.items()}
-        counts = {"requests": self.requests, "allowed": self.allowed, "known": self.known}
-        return json.dumps(described | counts, indent=2) + "\n"
+        content = {
+            "errors": [asdict(finding) for finding in self.errors],
+            "warnings": [asdict(finding) for finding in self.warnings],
+            "requests": self.requests,
+            "allowed": self.allowed,
+            "known": self.known,
+        }
+        return json.dumps(content, indent=2) + "\n"
 
     def write_json(self, path: Path) -> None:
         """Write `json()` to a file, and create its folder. Raises OSError."""
@@ -81,18 +82,23 @@ class Report:
     def __str__(self) -> str:
         if not self.requests:
             return _NOTHING_SEEN
-        summary = (
-            f"{counted(len(self.errors), 'error')} and {counted(len(self.warnings), 'warning')} "
-            f"in {counted(self.requests, 'request')}{f'; {self.allowed} allowed' if self.allowed else ''}"
-            f"{f'; {self.known} in the baseline' if self.known else ''}."
-        )
-        return "\n\n".join([*("\n".join(_lines(finding)) for finding in self.findings), summary])
+        summary = f"{counted(len(self.errors), 'error')} and {counted(len(self.warnings), 'warning')}"
+        summary += f" in {counted(self.requests, 'request')}"
+        if self.allowed:
+            summary += f"; {self.allowed} allowed"
+        if self.known:
+            summary += f"; {self.known} in the baseline"
+        paragraphs = [_text_of(finding) for finding in self.findings]
+        return "\n\n".join([*paragraphs, f"{summary}."])
 
 
-def _lines(finding: Finding) -> Iterator[str]:
+def _heading_of(finding: Finding) -> str:
     severity = "error" if finding.is_error else "warning"
-    yield f"{severity} {finding.rule}: {finding.subject} ({counted(finding.count, 'time')})"
-    yield f"  It {finding.problem}."
+    return f"{severity} {finding.rule}: {finding.subject} ({counted(finding.count, 'time')})"
+
+
+def _text_of(finding: Finding) -> str:
+    """The heading and problem of a finding, and a labelled row for each of its details."""
     rows = {
         "example": finding.example,
         "keys": ", ".join(f"{key} (slot {slot})" for key, slot in finding.slots.items()),
@@ -101,15 +107,22 @@ def _lines(finding: Finding) -> Iterator[str]:
         "fix": finding.advice,
         "source": finding.source,
     }
-    yield from (f"  {name + ':':8} {text}" for name, text in rows.items() if text)
+    lines = [f"  {label + ':':8} {text}" for label, text in rows.items() if text]
+    return "\n".join([_heading_of(finding), f"  It {finding.problem}.", *lines])
 
 
 def _some(texts: Sequence[str]) -> str:
+    """The first few texts, and the number of the others."""
     more = f" and {len(texts) - _MOST_LISTED} more" if len(texts) > _MOST_LISTED else ""
     return ", ".join(texts[:_MOST_LISTED]) + more
 
 
 def _is_known(finding: Finding, baseline: Baseline) -> bool:
-    # A service's rules do not apply to the tests' own requests.
-    entries = [each for each in finding.entries if not (finding.source and baseline.took_for_test(each))]
-    return all(map(baseline.has, entries)) or baseline.had(finding.rule, finding.command, finding.wrappers)
+    """Whether the baseline has all entries of a finding, or lists it as an older version did."""
+    entries = finding.entries
+    if finding.source:
+        # An older version did not apply a service's rules to the code that it took for tests.
+        entries = [entry for entry in entries if not baseline.took_for_test(entry)]
+    if all(baseline.has(entry) for entry in entries):
+        return True
+    return baseline.had(finding.rule, finding.command, finding.wrappers)

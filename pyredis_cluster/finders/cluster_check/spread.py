@@ -36,7 +36,8 @@ class Spread:
         for key in keys:
             if key not in known and len(known) < _MOST_KEYS:
                 known[key] = _ALLOWED if is_allowed else key_slot(key)
-        self._requests[_ALLOWED if is_allowed else key_slot(keys[0])] += requests
+        slot = _ALLOWED if is_allowed else key_slot(keys[0])
+        self._requests[slot] += requests
 
     @property
     def counts(self) -> Counts:
@@ -45,8 +46,9 @@ class Spread:
 
     def merge(self, counts: Counts) -> None:
         """Add the `counts` of another object."""
-        self._requests.update(counts[0])
-        self._slots.update(counts[1])
+        requests, slots = counts
+        self._requests.update(requests)
+        self._slots.update(slots)
 
     def hot_slots(self) -> Iterator[Finding]:
         """A finding for each slot with more than half of the keys or of the requests. O(keys)."""
@@ -59,7 +61,13 @@ class Spread:
         for slot, keys in keys_in.items():
             count = requests.get(slot, 0)
             has_most_keys = len(keys) >= _LEAST_KEYS and 2 * len(keys) > len(slots)
-            if has_most_keys or (count >= _LEAST_REQUESTS and 2 * count > request_count):
-                shares = f"{len(keys)} of {len(slots)} keys, {count} of {request_count} requests"
-                examples = slots_by_key(keys[:_EXAMPLES])
-                yield Finding(HOT_SLOT.name, "", [shape_of(keys[0])], count, shares, examples)
+            has_most_requests = count >= _LEAST_REQUESTS and 2 * count > request_count
+            if has_most_keys or has_most_requests:
+                yield Finding(
+                    rule=HOT_SLOT.name,
+                    command="",
+                    shapes=[shape_of(keys[0])],
+                    count=count,
+                    example=f"{len(keys)} of {len(slots)} keys, {count} of {request_count} requests",
+                    slots=slots_by_key(keys[:_EXAMPLES]),
+                )

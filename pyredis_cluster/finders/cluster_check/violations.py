@@ -48,31 +48,40 @@ def of_script_call(
 ) -> list[Violation]:
     """The rules that the command `argv` with these keys breaks in the script that `script` has started."""
     found = _of_command(caller, entry, argv, keys)
-    declared = script[3 : 3 + int(script[2])]
-    if undeclared := [key for key in keys if key not in declared]:
-        slots = slots_of(declared)
-        if outside := [key for key in undeclared if key_slot(key) not in slots]:
-            name = script[0].decode("latin-1").lower()
-            found.append(Violation(rules.UNDECLARED_KEY, name, outside + declared[:1], [argv]))
+    key_count = int(script[2])
+    declared = script[3 : 3 + key_count]
+    undeclared = [key for key in keys if key not in declared]
+    if not undeclared:
+        return found
+    declared_slots = slots_of(declared)
+    if outside := [key for key in undeclared if key_slot(key) not in declared_slots]:
+        name = script[0].decode("latin-1").lower()
+        found.append(Violation(rules.UNDECLARED_KEY, name, outside + declared[:1], [argv]))
     return found
 
 
 def _of_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
+    """Yield a violation if the watched keys and the queued commands are not all in one slot."""
     if session.transaction is None:
         return
     queued = session.transaction.requests
     watched = [key for _, key in session.watched]
     # A command whose own keys are in several slots is reported by itself, so its first key stands for it.
-    firsts = [key for entry, argv in queued for key in routed_keys(session, entry, argv)[:1]]
-    if len(slots_of(watched + firsts)) > 1:
+    first_keys = []
+    for entry, argv in queued:
+        first_keys += routed_keys(session, entry, argv)[:1]
+    if len(slots_of(watched + first_keys)) > 1:
         yield Violation(rules.TRANSACTION, "multi", watched + keys, transaction_of(session))
 
 
 def transaction_of(session: Session) -> list[Request]:
     """The requests of the transaction that a client is about to run, from WATCH to EXEC."""
     assert session.transaction is not None
-    watch = [[b"WATCH", *(key for _, key in session.watched)]] if session.watched else []
-    return [*watch, [b"MULTI"], *(argv for _, argv in session.transaction.requests), [b"EXEC"]]
+    queued = [argv for _, argv in session.transaction.requests]
+    requests = [[b"MULTI"], *queued, [b"EXEC"]]
+    if watched := [key for _, key in session.watched]:
+        requests.insert(0, [b"WATCH", *watched])
+    return requests
 
 
 def _of_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
@@ -84,7 +93,7 @@ def _of_command(session: Session, entry: Entry, argv: Request, keys: list[bytes]
         if is_broken(session, entry, argv):
             found.append(Violation(rule, name, keys[:1], [argv]))
     for key in keys:
-        if b"{}" in key and key.index(b"{") == key.index(b"{}"):
+        if b"{}" in key and key.index(b"{") == key.index(b"{}"):  # Only the first brace can begin a hash tag.
             return [*found, Violation(rules.EMPTY_TAG, name, [key], [argv])]
     return found
 
@@ -94,20 +103,25 @@ def _always(session: Session, entry: Entry, argv: Request) -> bool:
 
 
 def _lacks_database(session: Session, word: bytes) -> bool:
+    """Whether a word is the index of a database that a cluster would not have."""
     config = session.server.config
     count = config.integer("cluster-databases") if config.has("cluster-databases") else 1
-    return integer_or_none(word) not in (None, *range(count))
+    index = integer_or_none(word)
+    return index is not None and index not in range(count)
 
 
 def _selects_other(session: Session, entry: Entry, argv: Request) -> bool:
+    """Whether SELECT names a database that a cluster would not have."""
     return _lacks_database(session, argv[1])
 
 
 def _moves_to_other(session: Session, entry: Entry, argv: Request) -> bool:
+    """Whether a cluster would refuse MOVE: always, unless it has several databases, including the target."""
     return not session.server.config.has("cluster-databases") or _lacks_database(session, argv[2])
 
 
 def _copies_to_other(session: Session, entry: Entry, argv: Request) -> bool:
+    """Whether the DB option of COPY names a database that a cluster would not have."""
     return any(
         word.lower() == b"db" and _lacks_database(session, index) for word, index in pairwise(argv[3:])
     )
