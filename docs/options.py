@@ -12,6 +12,7 @@ from docs.markup import MADE, table
 from pyredis_cluster.cli.client.arguments import client
 from pyredis_cluster.cli.cluster_subcommands import cluster
 from pyredis_cluster.cli.commands import program
+from pyredis_cluster.cli.help_groups import GroupedCommand
 from pyredis_cluster.cli.texts import HELP
 from pyredis_cluster.deployment.environment import FIELDS
 from pyredis_cluster.testing import plugin
@@ -71,7 +72,11 @@ def _command(level: str, name: str, command: click.Command, without: Container[o
     yield f"{level} `{name}`"
     yield f"```\n{name} {' '.join(command.collect_usage_pieces(click.Context(command)))}\n```"
     yield inspect.cleandoc(command.help or "")
-    if rows := [row for row in _rows(command) if row not in without]:
+    if isinstance(command, GroupedCommand):
+        for title, records in command.sections(click.Context(command, help_option_names=[])).items():
+            yield f"**{title}**"
+            yield table(("option", "meaning"), [_row(names, text) for names, text in records])
+    elif rows := [row for row in _rows(command) if row not in without]:
         yield table(("option", "meaning"), rows)
 
 
@@ -89,9 +94,11 @@ def _rows(command: click.Command) -> list[tuple[str, str]]:
     """The options of a command as `--help` shows them."""
     context = click.Context(command)
     records = (each.get_help_record(context) for each in command.params if isinstance(each, click.Option))
-    return [
-        (f"`{names}`", " ".join(text.split()).replace("<", "&lt;")) for names, text in filter(None, records)
-    ]
+    return [_row(names, text) for names, text in filter(None, records)]
+
+
+def _row(names: str, text: str) -> tuple[str, str]:
+    return f"`{names}`", " ".join(text.split()).replace("<", "&lt;")
 
 
 class _Parser:
@@ -105,7 +112,7 @@ class _Parser:
         return self
 
     def addoption(self, name: str, *, help: str, metavar: str = "", **_: object) -> None:
-        self.options.append((f"`{name} {metavar}`" if metavar else f"`{name}`", help))
+        self.options.append(_row(f"{name} {metavar}".rstrip(), help))
 
     def addini(self, name: str, help: str, type: str = "") -> None:
         self.ini_options.append((f"`{name}`", help))

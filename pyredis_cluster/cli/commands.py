@@ -16,7 +16,8 @@ from pyredis_cluster.cli.cluster_runner import (
     tls_options,
     user_option,
 )
-from pyredis_cluster.cli.run.tool_options import chosen_use, tool_options
+from pyredis_cluster.cli.help_groups import GroupedCommand, Heading, grouped_option
+from pyredis_cluster.cli.run.tool_options import chosen_tool, parse_short_flags, tool_options
 from pyredis_cluster.cli.up.arguments import (
     AUTO,
     FIRST_PORT,
@@ -43,7 +44,7 @@ def program() -> None:
     """A Redis server and cluster. Without a subcommand this program takes the options of redis-server."""
 
 
-class _KeepsWords(click.Command):
+class _KeepsWords(GroupedCommand):
     """A subcommand whose function gets all its arguments, as they were given, in its argument `words`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -55,27 +56,37 @@ class _KeepsWords(click.Command):
     cls=_KeepsWords, context_settings=WITH_DIRECTIVES, options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...]"
 )
 @node_options(default_port=str(FIRST_PORT))
-@click.option("--json", "is_json", is_flag=True, help="Print one line of JSON when the nodes are ready.")
-@click.option(
+@grouped_option(
+    "--json",
+    "is_json",
+    heading=Heading.COMMON,
+    is_flag=True,
+    help="Print one line of JSON when the nodes are ready.",
+)
+@grouped_option(
     "--web",
+    heading=Heading.COMMON,
     is_flag=True,
     help="Serve a web page for monitoring and controlling the cluster. Also enables FAULT, an extra Redis"
     " command that injects faults.",
 )
-@click.option(
+@grouped_option(
     "--detach",
+    heading=Heading.COMMON,
     is_flag=True,
     help="Run in the background, and return once the nodes are ready. Stop them with `down`.",
 )
-@click.option(
+@grouped_option(
     "--name",
+    heading=Heading.COMMON,
     default="",
     metavar="NAME",
     help="Give the cluster a name when using --detach, so that `down` and `status` can find it from any"
     " directory.",
 )
-@click.option(
+@grouped_option(
     "--end-with-parent",
+    heading=Heading.PROCESSES,
     is_flag=True,
     help="Stop when the parent process exits or closes this command's standard input. Standard input must be"
     " a pipe.",
@@ -143,16 +154,18 @@ def down(name: str) -> int:
     return detaching.down(name)
 
 
-class _WithCommand(click.Command):
+class _WithCommand(GroupedCommand):
     """A subcommand whose function gets the words after `--` as its argument `command`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        at = args.index("--") if "--" in args else len(args)
-        rest = super().parse_args(ctx, args[:at])
-        if not args[at + 1 :]:
+        separator = args.index("--") if "--" in args else len(args)
+        super().parse_args(ctx, args[:separator])
+        parse_short_flags(ctx)
+        command = args[separator + 1 :]
+        if not command:
             raise click.UsageError(f"Give a command after `--`, as in: {ctx.command_path} -- pytest", ctx)
-        ctx.params["command"] = args[at + 1 :]
-        return rest
+        ctx.params["command"] = command
+        return ctx.args
 
 
 @program.command(
@@ -161,9 +174,10 @@ class _WithCommand(click.Command):
     options_metavar="[OPTIONS] [--DIRECTIVE VALUE ...] -- COMMAND [ARGUMENT ...]",
 )
 @node_options(default_port=AUTO)
-@click.option(
+@grouped_option(
     "--env",
     "variables",
+    heading=Heading.COMMON,
     multiple=True,
     metavar="NAME=TEMPLATE",
     help="Set an extra environment variable, such as CACHE={url} or SEED={host}:{port}. Can be repeated.",
@@ -184,9 +198,9 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
         templates = parse_templates(variables)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--env") from None
-    use = chosen_use(context.params)
+    tool = chosen_tool(context.params)
     with wanted_nodes(context, for_tests=True) as wanted:
-        return run_suite(wanted, command, templates, use)
+        return run_suite(wanted, command, templates, tool)
 
 
 def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, ...]) -> tuple[str, ...]:

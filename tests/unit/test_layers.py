@@ -85,7 +85,7 @@ CLI_ROOMS = (
     ("cluster_subcommands",),
     ("cluster_runner", "redis_server"),
     ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
-    ("chores", "exit_codes", "keys", "parent", "signals", "taken_ports", "texts", "urls"),
+    ("chores", "exit_codes", "help_groups", "keys", "parent", "signals", "taken_ports", "texts", "urls"),
 )
 """The packages and modules of `cli/`, from the top. Each may only import from those after it."""
 
@@ -147,6 +147,8 @@ DEPLOYMENT_ROOMS = (
 """The packages and modules of `deployment/`, in the same way."""
 
 FINDER_ROOMS = (
+    ("from_options",),
+    ("options",),
     ("names", "race_search", "search", "strict"),
     ("time_share",),
     ("cluster_check", "engine"),

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def run_checked(
-    new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: str | None, suite: Suite
+    new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: Path | None, suite: Suite
 ) -> int:
     """Run the command, and print the report. Returns its exit code, or 1 if only the check fails."""
     with with_callers(suite) as (asking, locate):
@@ -29,7 +29,7 @@ async def run_checked(
     report = checker.report().beside(baseline)
     complain("\n".join([f"\n{checker.title}\n\n{report}", *baseline.problems]))
     if json_path is not None:
-        report.write_json(Path(json_path))
+        report.write_json(json_path)
     if baseline.updates and report.requests:
         complain(baseline.save(report.entries))
         return exit_code

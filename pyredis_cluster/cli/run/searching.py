@@ -28,6 +28,7 @@ class BugSearch:
     runner: Runner
     request: Request
     json_path: Path | None
+    is_verbose: bool
 
     async def run(self, suite: Suite) -> int:
         """Run the command undisturbed, and search. Returns the exit code. Raises UpError."""
@@ -62,7 +63,13 @@ class BugSearch:
             if not search.results.tried:  # There is nothing to report, as when further nodes do not start.
                 raise
             search.results.abort(error)
-        report = Report(search.results, _replay, for_run=True, strict_option=self.request.strict_option)
+        report = Report(
+            search.results,
+            _replay,
+            for_run=True,
+            strict_option=self.request.strict_option,
+            is_verbose=self.is_verbose,
+        )
         report.save(self.json_path, self.request.baseline)
         complain(f"\n{report}")
         return -suite.command.interrupted_by or int(bool(report.failures))

@@ -12,6 +12,7 @@ from typing import Any, Final
 import click
 from click.core import ParameterSource
 
+from pyredis_cluster.cli.help_groups import Heading, grouped_option
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, Wanted, directives_of
 from pyredis_cluster.cli.up.shape import (
     DOWN_AFTER_MS,
@@ -63,61 +64,75 @@ class _Version(click.Choice):  # type: ignore[type-arg]
 def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
     """A decorator that adds the options for the nodes to a command. `wanted_nodes` reads them."""
     options = (
-        click.option(
+        grouped_option(
             "--primaries",
+            heading=Heading.COMMON,
             metavar="N",
             type=click.IntRange(1, 1000),
             default=3,
             show_default=True,
             help="The number of primary nodes.",
         ),
-        click.option(
+        grouped_option(
             "--replicas",
+            heading=Heading.COMMON,
             metavar="N",
             type=click.IntRange(0, 100),
             help=f"The number of replicas for each primary.  [default: {_REPLICAS_OF_A_CLUSTER},"
             f" with --sentinels {_REPLICAS_OF_A_GROUP}, with --standalone 0]",
         ),
-        click.option("--standalone", is_flag=True, help="Start one server instead of a cluster."),
-        click.option(
+        grouped_option(
+            "--standalone",
+            heading=Heading.COMMON,
+            is_flag=True,
+            help="Start one server instead of a cluster.",
+        ),
+        grouped_option(
             "--sentinels",
+            heading=Heading.COMMON,
             metavar="N",
             type=click.IntRange(1, 100),
             help="Use Sentinel instead of a cluster: start this many sentinels, plus a primary and its"
             " replicas.",
         ),
-        click.option(
+        grouped_option(
             "--master-name",
+            heading=Heading.SENTINEL,
             metavar="NAME",
             help=f"The name by which clients ask the sentinels for the primary.  [default: {MASTER_NAME}]",
         ),
-        click.option(
+        grouped_option(
             "--sentinel-port",
+            heading=Heading.SENTINEL,
             metavar="PORT",
             type=click.IntRange(1, HIGHEST_PORT),
             help="Port of the first sentinel, such as 26379. The others use consecutive ports.  [default: the"
             " port after the last server]",
         ),
-        click.option(
+        grouped_option(
             "--sentinel-password",
+            heading=Heading.SENTINEL,
             metavar="PASSWORD",
             help="The password that the sentinels require. The servers' password is set by --requirepass.",
         ),
-        click.option(
+        grouped_option(
             "--quorum",
+            heading=Heading.SENTINEL,
             metavar="N",
             type=click.IntRange(1, 100),
             help="The number of sentinels that must agree that the primary is down.  [default: a majority]",
         ),
-        click.option(
+        grouped_option(
             "--down-after-ms",
+            heading=Heading.SENTINEL,
             metavar="MS",
             type=click.IntRange(1),
             help="How long the primary may be silent before the sentinels or the endpoint replace it."
             f"  [default: {DOWN_AFTER_MS}]",
         ),
-        click.option(
+        grouped_option(
             "--endpoint",
+            heading=Heading.EMULATION,
             type=click.Choice(["keep", "close"]),
             is_flag=False,
             flag_value="keep",
@@ -126,15 +141,17 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             " the current primary. Because the endpoint uses PORT, the nodes start at PORT + 1. After a"
             " failover, `keep` leaves existing connections on the old primary, and `close` drops them.",
         ),
-        click.option(
+        grouped_option(
             "--hosted",
+            heading=Heading.EMULATION,
             metavar="NAME|FILE",
             help="Emulate a managed service and reject the commands that it disables. NAME is elasticache,"
             " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss or memorystore,"
             " optionally followed by @VERSION. FILE is a .toml file that describes the service.",
         ),
-        click.option(
+        grouped_option(
             "--port",
+            heading=Heading.COMMON,
             type=_Port(),
             metavar="PORT|auto",
             default=default_port,
@@ -142,57 +159,72 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             help="Port of the first node. The other nodes use consecutive ports. Each node's cluster bus"
             " port is its client port plus 10000. `auto` finds free ports.",
         ),
-        click.option(
+        grouped_option(
             "--bind",
+            heading=Heading.NETWORK,
             multiple=True,
             metavar="ADDRESS",
             help="Address to listen on. Can be repeated.  [default: 127.0.0.1 and ::1]",
         ),
-        click.option(
+        grouped_option(
             "--announce",
+            heading=Heading.NETWORK,
             metavar="HOST[:PORT]",
             help="Address to advertise to remote clients when ports are forwarded. PORT is the first node's"
             " public port.",
         ),
-        click.option(
+        grouped_option(
             "--dir",
             "directory",
+            heading=Heading.DATA,
             type=click.Path(file_okay=False),
             help="Store data, options and logs in this directory, so that they survive a restart.",
         ),
-        click.option(
+        grouped_option(
             "--load",
+            heading=Heading.DATA,
             multiple=True,
             type=click.Path(),
             metavar="FILE",
             help="Start with the data in an RDB file, or in a file of commands. Can be repeated. With --dir,"
             " only a new directory is filled.",
         ),
-        click.option(
+        grouped_option(
             "--config",
             "config_file",
+            heading=Heading.DATA,
             type=click.Path(),
             metavar="FILE",
             help="A redis.conf for all nodes. Per-node directives such as port and dir are ignored.",
         ),
-        click.option(
+        grouped_option(
             "--redis-version",
+            heading=Heading.COMMON,
             type=_Version(NAMES),
             help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
         ),
-        click.option("--valkey-version", type=_Version(VALKEY_NAMES), help="Emulate this version of Valkey."),
-        click.option(
+        grouped_option(
+            "--valkey-version",
+            heading=Heading.EMULATION,
+            type=_Version(VALKEY_NAMES),
+            help="Emulate this version of Valkey.",
+        ),
+        grouped_option(
             "--modules",
+            heading=Heading.EMULATION,
             metavar="NAME,...",
             help="Modules to enable: `all`, `none`, or a list such as `json,search`.  [default: all for"
             " Redis 8, otherwise none]",
         ),
-        click.option(
+        grouped_option(
             "--tls",
+            heading=Heading.NETWORK,
             is_flag=True,
             help="Generate certificates, and use TLS for all connections.",
         ),
-        click.option("--processes", is_flag=True, help="Run each node in its own process."),
+        grouped_option(
+            "--processes", heading=Heading.PROCESSES, is_flag=True, help="Run each node in its own process."
+        ),
     )
 
     def add(function: Callable[..., int]) -> Callable[..., int]:

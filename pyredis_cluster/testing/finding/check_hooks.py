@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import Generator
 from typing import Any, Final
 
@@ -12,10 +11,18 @@ import pytest
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.testing.finding.choices import baseline_of, fakeredis_hint
+from pyredis_cluster.finders.from_options import baseline_of
+from pyredis_cluster.finders.options import (
+    CHECK_FOR,
+    CLUSTER_ALLOW,
+    CLUSTER_CHECK,
+    CLUSTER_CHECK_JSON,
+    OptionValues,
+)
+from pyredis_cluster.testing.finding.choices import fakeredis_hint, option_values
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
-from pyredis_cluster.testing.fixtures.ini_values import option_path, raw_lines, unquoted
+from pyredis_cluster.testing.fixtures.ini_values import option_path
 from pyredis_cluster.testing.servers.base import profile_of
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
@@ -28,25 +35,13 @@ class CheckHooks:
     """The plugin of `--redis-cluster-check` and `--redis-check-for`. Raises UsageError for wrong options."""
 
     def __init__(self, config: pytest.Config) -> None:
-        name, *more = config.option.redis_check_for or [None]
-        if more:
-            raise pytest.UsageError("--redis-check-for accepts one service: run the suite once for each")
-        if name and name.lower().endswith(".toml"):
-            name = option_path(config, name)
+        values = option_values(config)
+        self._checker = _checker_of(config, values)
+        self._json_path = values.get(CLUSTER_CHECK_JSON)
         try:
-            profile = profile_of(name)
+            self._baseline = baseline_of(values)
         except ValueError as error:
-            raise pytest.UsageError(f"--redis-check-for: {error}") from None
-        try:
-            # The pattern of a key may begin with `#`, so a comment needs a space after that.
-            lines = [re.split(r"(?:^|\s)[#;](?:\s|$)", line)[0] for line in raw_lines(config, ALLOW, " ")]
-            allowed = AllowList(unquoted(line.strip()) for line in lines if line)
-        except ValueError as error:
-            raise pytest.UsageError(f"{ALLOW}: {error}") from None
-        self._checker = Checker(allowed, None, profile, for_cluster=config.option.redis_cluster_check)
-        path = config.getoption("redis_cluster_check_json")
-        self._json_path = option_path(config, path) if path else None
-        self._baseline = baseline_of(config)
+            raise pytest.UsageError(str(error)) from None
         self._report: Report | None = None
         self._failures: Failures | None = None
         self._notes = list(self._baseline.problems)
@@ -125,6 +120,22 @@ class CheckHooks:
             terminalreporter.line("\n".join([str(self._report), *self._notes]))
         if self._failures is not None:
             self._failures.add_to_summary(terminalreporter)
+
+
+def _checker_of(config: pytest.Config, values: OptionValues) -> Checker:
+    """A checker with the service's profile and the ini file's allow list. Raises UsageError."""
+    service = values.get(CHECK_FOR)
+    if service is not None and service.lower().endswith(".toml"):
+        service = str(option_path(config, service))
+    try:
+        profile = profile_of(service)
+    except ValueError as error:
+        raise pytest.UsageError(f"{values.name_of(CHECK_FOR)}: {error}") from None
+    try:
+        allowed = AllowList(values.get_all(CLUSTER_ALLOW))
+    except ValueError as error:
+        raise pytest.UsageError(f"{ALLOW}: {error}") from None
+    return Checker(allowed, None, profile, for_cluster=values.is_set(CLUSTER_CHECK))
 
 
 def _allowed_in(item: pytest.Item) -> AllowList:

@@ -3,59 +3,74 @@
 from __future__ import annotations
 
 import pkgutil
+import re
 import sys
-from functools import cached_property
-from typing import Any
+from functools import partial
+from typing import Any, Final
 
 import pytest
 
-from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.faults import SEARCH_KINDS, split_kinds
-from pyredis_cluster.finders.names import NAMES
-from pyredis_cluster.finders.plan.choice import Choice
-from pyredis_cluster.finders.points import Point, parse_point
+from pyredis_cluster.finders.options import (
+    CLUSTER_ALLOW,
+    FAULT_ALLOW_ERRORS,
+    OPTIONS,
+    FrontEnd,
+    Option,
+    OptionValues,
+)
 from pyredis_cluster.finders.record.failures import AllowedErrors
-from pyredis_cluster.testing.finding.options import is_search
-from pyredis_cluster.testing.fixtures.ini_values import configured_path, option_path, text_of
+from pyredis_cluster.testing.finding.options import command_line_values
+from pyredis_cluster.testing.fixtures.ini_values import (
+    configured_path,
+    lines_of,
+    raw_lines,
+    text_of,
+    truth_of,
+    unquoted,
+)
+
+_COMMENT_WITH_SPACE: Final = re.compile(r"(?:^|\s)[#;](?:\s.*)?$", re.DOTALL)
 
 
-class FaultOptions:
-    """The options `--redis-fault-…`. `overrides` has the fields of `choice` that were given, but `kinds`."""
-
-    def __init__(self, config: pytest.Config) -> None:
-        option = self._option = config.option
-        given = {
-            "budget": option.redis_fault_budget,
-            "seed": option.redis_fault_seed,
-            "outage_s": option.redis_fault_outage,
-            "timeout_s": option.redis_fault_timeout,
-        }
-        self.overrides: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
-        self.kinds = split_kinds(option.redis_fault_kinds or "")
-        self._allowed_names: str | None = option.redis_fault_allow_errors
-        try:
-            self.choice = Choice(
-                [kind for kind in self.kinds if kind not in SEARCH_KINDS * is_search(config)],
-                **self.overrides,
-            )
-            self.replayed: Point | None = (
-                parse_point(option.redis_fault_at) if option.redis_fault_at else None
-            )
-        except ValueError as error:
-            raise pytest.UsageError(f"--redis-fault-...: {error}") from None
-
-    @cached_property
-    def allowed_errors(self) -> AllowedErrors:
-        """The default for `allow_errors`. This imports the user's modules, so read it after collection."""
-        names = self._allowed_names
-        return (
-            names == "client"
-            if names in (None, "client")
-            else tuple(map(_class_of, str(names).replace(",", " ").split()))
-        )
+def option_values(config: pytest.Config) -> OptionValues:
+    """The options of the command line together with the settings of the ini file."""
+    values = command_line_values(config)
+    try:
+        for option in OPTIONS:
+            if option.ini_help:
+                values.set_default(option, _ini_setting(config, option), partial(configured_path, config))
+    except ValueError as error:
+        raise pytest.UsageError(str(error)) from None
+    return values
 
 
-def _class_of(name: str) -> type[BaseException]:
+def _ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] | str | bool | None:
+    """The setting of an option in the ini file, in the form that the command line's parser would give it."""
+    key = option.key_in(FrontEnd.PYTEST)
+    if option is CLUSTER_ALLOW:
+        # The pattern of a key may begin with `#`, so a comment needs a space after that.
+        lines = [_COMMENT_WITH_SPACE.sub("", line) for line in raw_lines(config, key, " ")]
+        return [unquoted(line.strip()) for line in lines if line]
+    if option.is_repeatable:
+        return lines_of(config, key)
+    text = text_of(config, key)
+    if not text:
+        return None
+    return truth_of(key, text) if option.is_flag else text
+
+
+def allowed_errors_of(values: OptionValues) -> AllowedErrors:
+    """The default for `allow_errors`. This imports the user's modules, so call it after collection."""
+    names = values.get(FAULT_ALLOW_ERRORS)
+    if names is None:
+        return False
+    if names == "client":
+        return True
+    return tuple(_exception_class(name) for name in names.replace(",", " ").split())
+
+
+def _exception_class(name: str) -> type[BaseException]:
+    """Import a class such as `redis.RedisError`. A name without a dot means a built-in exception."""
     try:
         found = pkgutil.resolve_name(name if "." in name else f"builtins.{name}")
     except (ValueError, ImportError, AttributeError):
@@ -69,16 +84,6 @@ def _class_of(name: str) -> type[BaseException]:
 
 def fakeredis_hint(config: pytest.Config) -> list[str]:
     """A line for a run in which no request has reached our servers, if fakeredis may be the reason."""
-    is_used = "fakeredis" in sys.modules and not config.option.redis_replace_fakeredis
-    return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on our server."] * is_used
-
-
-def baseline_of(config: pytest.Config) -> Baseline:
-    """The baseline that the command line or the ini file names."""
-    given, in_ini = config.option.redis_baseline, text_of(config, "redis_baseline")
-    path = option_path(config, given) if given else configured_path(config, in_ini) if in_ini else None
-    try:
-        updates = config.option.redis_baseline_update
-        return Baseline(path, NAMES, updates=updates, update_option="--redis-baseline-update")
-    except ValueError as error:
-        raise pytest.UsageError(str(error)) from None
+    if "fakeredis" not in sys.modules or config.option.redis_replace_fakeredis:
+        return []
+    return ["The tests import fakeredis: add --redis-replace-fakeredis to run them on our server."]

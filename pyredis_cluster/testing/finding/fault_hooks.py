@@ -11,13 +11,15 @@ import pytest
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
+from pyredis_cluster.finders.from_options import choice_of, choice_overrides
+from pyredis_cluster.finders.options import FAULT_AT
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.texts import NO_REQUESTS, condition_of, listener_text, notes_on
 from pyredis_cluster.finders.strict import Campaign
-from pyredis_cluster.testing.finding.choices import FaultOptions, fakeredis_hint
+from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, without_pytest_timeout
 from pyredis_cluster.testing.finding.options import MARKER
@@ -47,7 +49,8 @@ class FaultHooks:
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner, *, is_for_all: bool) -> None:
-        self._options = FaultOptions(config)
+        self._options = option_values(config)
+        self._default_choice = choice_of(self._options)
         self._runner = runner
         self._is_for_all = is_for_all
         self._tried_count = 0
@@ -81,11 +84,11 @@ class FaultHooks:
         try:
             choice, allowed = self._choice_of(marker)
         except ValueError as error:
-            reports = self._runner.run(item, ActiveRun(None, None, self._options.choice)).reports
+            reports = self._runner.run(item, ActiveRun(None, None, self._default_choice)).reports
             if len(reports) == 3 and reports[1].passed:
                 reports[1] = _failed(item, reports[1], f"{MARKER}: {error}")
             return reports
-        first = self._runner.run(item, ActiveRun(self._options.replayed, None, choice))
+        first = self._runner.run(item, ActiveRun(self._options.get(FAULT_AT), None, choice))
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
         if marker is None and not (has_servers or first.run.requests):
             return first.reports
@@ -131,16 +134,16 @@ class FaultHooks:
         for name in options:
             if name not in _MARKER_OPTIONS:
                 raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
-        allowed = options.pop("allow_errors", self._options.allowed_errors)
+        allowed = options.pop("allow_errors", allowed_errors_of(self._options))
         classes = allowed if isinstance(allowed, tuple) else (allowed,)
         if not isinstance(allowed, bool) and not all(isinstance(each, type) for each in classes):
             raise ValueError(
                 f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them"
             )
         if options.get("budget") != 0:  # A test that has opted out stays out.
-            options |= self._options.overrides
-        kinds = marker.args if marker is not None and marker.args else self._options.choice.kinds
-        return replace(self._options.choice, kinds=kinds, **options), allowed
+            options |= choice_overrides(self._options)
+        kinds = marker.args if marker is not None and marker.args else self._default_choice.kinds
+        return replace(self._default_choice, kinds=kinds, **options), allowed
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Count the tried points. With xdist, only the reports tell of them."""

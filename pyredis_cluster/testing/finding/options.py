@@ -1,4 +1,4 @@
-"""The pytest options of the bug finders. Their code is imported on use.
+"""Adds the options of `finders/options.py` to pytest, and imports and starts the chosen bug finders.
 
 PYTEST_DONT_REWRITE
 """
@@ -6,139 +6,69 @@ PYTEST_DONT_REWRITE
 from __future__ import annotations
 
 import os
-from typing import Any, Final
+from functools import partial
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
+from pyredis_cluster.finders.options import (
+    FAULT_AT,
+    FAULTS,
+    OPTIONS,
+    FrontEnd,
+    Group,
+    OptionValues,
+    options_in,
+)
 from pyredis_cluster.testing.fixtures.ini import FIXTURES, keeps_data, port_of
+from pyredis_cluster.testing.fixtures.ini_values import option_path
+
+if TYPE_CHECKING:
+    from pyredis_cluster.testing.finding.item_runner import ItemRunner
 
 MARKER: Final = "redis_faults"
 """The name of the marker, of the plugin that runs such tests, and of its attribute in their reports."""
 NO_PAIRS: Final = "redis_no_concurrent_calls"
 NO_SEARCH: Final = "redis_no_bug_search"
-_ATTEMPTS: Final = "redis_fault_attempts"
+_RUNNER: Final = "redis_item_runner"
 _PROJECT: Final = "redis_project"
-_FAULT_SETTINGS: Final = ("kinds", "budget", "seed", "outage", "timeout", "allow-errors")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Declare the options."""
     group = parser.getgroup("redis", "Redis servers of pyredis-cluster")
-    group.addoption(
-        "--redis-cluster-check",
-        action="store_true",
-        help="report the requests that would fail or behave differently on a cluster. The run fails if the"
-        " report contains an error (not just warnings)",
-    )
-    group.addoption(
-        "--redis-cluster-check-json",
-        metavar="PATH",
-        help="run the cluster check, and write its report as JSON",
-    )
-    group.addoption(
-        "--redis-check-for",
-        action="append",
-        metavar="NAME|FILE",
-        help="report the requests that a managed service would reject. NAME is elasticache,"
-        " elasticache-serverless, azure-cache, azure-managed, azure-managed-oss or memorystore,"
-        " optionally followed by @VERSION. FILE is a .toml file that describes the service. The run"
-        " fails if the report contains an error (not just warnings)",
-    )
-    group.addoption(
-        "--redis-find-bugs",
-        action="store_true",
-        help="rerun the tests with injected faults, and report any bugs. The run fails if the report"
-        " contains an error (not just warnings)",
-    )
-    group.addoption(
-        "--redis-find-bugs-json", metavar="PATH", help="search for bugs, and write the report as JSON"
-    )
-    group.addoption(
-        "--redis-fail-on",
-        choices=("error", "warning"),
-        metavar="error|warning",
-        help="with --redis-find-bugs, fail the run on findings of this severity or higher. The default is"
-        " `error`, or `warning` if you select faults with --redis-fault-kinds",
-    )
-    group.addoption(
-        "--redis-cache-keys",
-        action="append",
-        metavar="PATTERN",
-        help="tell the bug search that keys like `page:*` are caches, which may lose data. Can be repeated",
-    )
-    group.addoption(
-        "--redis-baseline",
-        metavar="PATH",
-        help="file that lists known findings. Only new findings fail the run",
-    )
-    group.addoption(
-        "--redis-baseline-update", action="store_true", help="add this run's findings to the baseline file"
-    )
-    group.addoption(
-        "--redis-faults",
-        action="store_true",
-        help="repeat each test, injecting one fault per run; every run must pass",
-    )
-    group.addoption(
-        "--redis-fault-kinds",
-        metavar="KIND,...",
-        help="kinds of faults to inject. A test can override this list with the redis_faults marker. With"
-        " --redis-faults, the default is lost_request, lost_reply, lost_write, kill, failover, reshard"
-        " and stale_read. The other kinds are restart, outage, dead, frozen, black_hole, late_reply,"
-        " readonly, expiry, race and reordered; docs/reference/fault-runs.md describes them. Pass `all`"
-        " to select every kind. --redis-find-bugs also has script_flush, concurrent_call, app_crash and"
-        " no_fault. Its default is all kinds except lost_write and stale_read",
-    )
-    group.addoption(
-        "--redis-fault-budget",
-        type=int,
-        metavar="RUNS",
-        help="maximum number of runs with an injected fault. With --redis-faults, the limit is per test;"
-        " with --redis-find-bugs, it is per session",
-    )
-    group.addoption(
-        "--redis-fault-seed",
-        type=int,
-        metavar="SEED",
-        help="random seed for choosing faults when the number of possible faults exceeds"
-        " --redis-fault-budget",
-    )
-    group.addoption(
-        "--redis-fault-outage",
-        type=float,
-        metavar="SECONDS",
-        help="how long the `outage` fault keeps the servers down (default: 10). Also sets how long the"
-        " `late_reply` fault delays a reply, up to a maximum of 6 seconds",
-    )
-    group.addoption(
-        "--redis-fault-timeout",
-        type=float,
-        metavar="SECONDS",
-        help="maximum time a test may take when it is rerun with an injected fault",
-    )
-    group.addoption(
-        "--redis-fault-allow-errors",
-        metavar="CLASS,...",
-        help="exceptions (such as redis.ConnectionError) that do not count as test failures when a fault is"
-        " injected. Pass `client` to allow any error from the client library",
-    )
-    group.addoption(
-        "--redis-fault-at",
-        metavar="POINT",
-        help="reproduce a reported failure by injecting only the fault that caused it. Copy POINT from the"
-        " report's replay line",
-    )
-    parser.addini(
-        "redis_cluster_allow",
-        "findings that --redis-cluster-check should ignore, one per line: RULE [COMMAND [KEY]]",
-        type="linelist",
-    )
-    parser.addini("redis_cache_keys", "patterns for --redis-cache-keys, one per line", type="linelist")
-    parser.addini("redis_baseline", "the default for --redis-baseline, relative to the project root")
+    for option in options_in(FrontEnd.PYTEST):
+        name = option.name_in(FrontEnd.PYTEST)
+        text = option.help_in(FrontEnd.PYTEST)
+        if option.is_flag:
+            group.addoption(name, action="store_true", help=text)
+        elif option.is_repeatable:
+            group.addoption(name, action="append", metavar=option.metavar, help=text)
+        else:
+            group.addoption(name, metavar=option.metavar, help=text)
+    for option in OPTIONS:
+        if option.ini_help:
+            key = option.key_in(FrontEnd.PYTEST)
+            parser.addini(key, option.ini_help, type="linelist" if option.is_repeatable else None)
+
+
+def command_line_values(config: pytest.Config) -> OptionValues:
+    """The bug finders' options on the command line and in `addopts`. Raises UsageError."""
+    try:
+        return OptionValues(FrontEnd.PYTEST, vars(config.option), partial(option_path, config))
+    except ValueError as error:
+        raise pytest.UsageError(str(error)) from None
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the markers, and start the tools that the options ask for. Raises UsageError."""
+    _declare_markers(config)
+    _start_tools(config, command_line_values(config))
+    _answer_questions_of_run(config)
+
+
+def _declare_markers(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers",
         "redis_cluster_allow(*cases): ignore these cluster check findings in this test (default: all)",
@@ -152,51 +82,45 @@ def pytest_configure(config: pytest.Config) -> None:
         "markers", f"{NO_PAIRS}: the bug search does not repeat the calls of this test concurrently"
     )
     config.addinivalue_line("markers", f"{NO_SEARCH}: the bug search leaves this test out")
-    option = config.option
-    checks = option.redis_cluster_check or option.redis_cluster_check_json or option.redis_check_for
-    searches = is_search(config)
-    if (option.redis_baseline or option.redis_baseline_update) and not (checks or searches):
-        raise pytest.UsageError(
-            "a baseline needs --redis-find-bugs, --redis-cluster-check or --redis-check-for"
-        )
-    if option.redis_fail_on and not searches:
-        raise pytest.UsageError("--redis-fail-on needs --redis-find-bugs")
-    if option.redis_cache_keys and not (searches or option.redis_fault_at):
-        raise pytest.UsageError("--redis-cache-keys needs --redis-find-bugs")
-    if searches and option.redis_faults:
-        raise pytest.UsageError("--redis-find-bugs cannot be used with --redis-faults")
-    injects_faults = searches or option.redis_faults or option.redis_fault_at
-    if injects_faults and getattr(option, "forked", False):
-        raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
+
+
+def _asks_for_faults(values: OptionValues) -> bool:
+    """Whether all tests get faults. Other fault options alone only configure the tests with the marker."""
+    return values.is_search or values.is_set(FAULTS) or values.is_set(FAULT_AT)
+
+
+def _start_tools(config: pytest.Config, values: OptionValues) -> None:
+    """Register the plugin of each tool that the options turn on. Raises UsageError."""
+    injects_faults = _asks_for_faults(values)
+    if not injects_faults and not values.is_check:
+        return
     if injects_faults:
+        if getattr(config.option, "forked", False):
+            raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
         _require_pytest_7()
-    if checks or injects_faults:
-        _refuse_shared_port(config)
-        _enter_project(config)
-    if searches:
+    _refuse_shared_port(config)
+    _enter_project(config)
+    if values.is_search:
         from pyredis_cluster.testing.finding.search_hooks import SearchHooks
 
-        config.pluginmanager.register(SearchHooks(config, _attempts_of(config)))
-    elif (
-        option.redis_faults or option.redis_fault_at or option.redis_fault_kinds or option.redis_fault_budget
-    ):
-        _start_faults(config, is_for_all=bool(option.redis_faults or option.redis_fault_at))
-    if checks:
+        config.pluginmanager.register(SearchHooks(config, _runner_of(config)))
+    elif injects_faults:
+        _start_faults(config, is_for_all=True)
+    if values.is_check:
         from pyredis_cluster.testing.finding.check_hooks import CheckHooks
 
         config.pluginmanager.register(CheckHooks(config))
-    if (port := os.environ.get("PYREDIS_CLUSTER_CALLERS", "")).isdecimal():
-        from pyredis_cluster.finders.remote_callers import answer_questions
-
-        _enter_project(config)
-        answer_questions(int(port))
 
 
-def is_search(config: pytest.Config) -> bool:
-    """Whether the options ask for the bug search, or replay a point that only the search has."""
-    option = config.option
-    is_of_call = (option.redis_fault_at or "").startswith(("concurrent_call:", "app_crash:", "no_fault:"))
-    return bool(option.redis_find_bugs or option.redis_find_bugs_json or is_of_call)
+def _answer_questions_of_run(config: pytest.Config) -> None:
+    """If a bug finder of `pyredis-cluster run` has started pytest, tell it the call site of each request."""
+    port = os.environ.get("PYREDIS_CLUSTER_CALLERS", "")
+    if not port.isdecimal():
+        return
+    from pyredis_cluster.finders.remote_callers import answer_questions
+
+    _enter_project(config)
+    answer_questions(int(port))
 
 
 def _require_pytest_7() -> None:
@@ -216,6 +140,7 @@ def _refuse_shared_port(config: pytest.Config) -> None:
 
 
 def _enter_project(config: pytest.Config) -> None:
+    """Register the plugin that tells the finders the root directory and the test files, at most once."""
     from pyredis_cluster.testing.finding.project_hooks import ProjectHooks
 
     if not config.pluginmanager.has_plugin(_PROJECT):
@@ -234,41 +159,42 @@ def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 
     if not config.pluginmanager.has_plugin(MARKER):
-        config.pluginmanager.register(FaultHooks(config, _attempts_of(config), is_for_all=is_for_all), MARKER)
+        config.pluginmanager.register(FaultHooks(config, _runner_of(config), is_for_all=is_for_all), MARKER)
 
 
-def _attempts_of(config: pytest.Config) -> Any:
+def _runner_of(config: pytest.Config) -> ItemRunner:
+    """The session's plugin that repeats tests. The first call registers it. Raises UsageError."""
     from pyredis_cluster.testing.finding.first_data import FirstData
     from pyredis_cluster.testing.finding.item_runner import ItemRunner
 
-    if not config.pluginmanager.has_plugin(_ATTEMPTS):
-        config.pluginmanager.register(runner := ItemRunner(), _ATTEMPTS)
-        try:
-            if keeps_data(config) or config.option.redis_replace_fakeredis:
-                config.pluginmanager.register(FirstData(config, runner))
-        except ValueError as error:
-            raise pytest.UsageError(str(error)) from None
-    return config.pluginmanager.get_plugin(_ATTEMPTS)
+    runner: ItemRunner | None = config.pluginmanager.get_plugin(_RUNNER)
+    if runner is not None:
+        return runner
+    runner = ItemRunner()
+    config.pluginmanager.register(runner, _RUNNER)
+    try:
+        if keeps_data(config) or config.option.redis_replace_fakeredis:
+            config.pluginmanager.register(FirstData(config, runner))
+    except ValueError as error:
+        raise pytest.UsageError(str(error)) from None
+    return runner
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:
-    """Show how many faults were tried. With xdist, only the reports of the tests tell of them."""
-    reports = [each for some in terminalreporter.stats.values() for each in some if hasattr(each, MARKER)]
-    hooks = terminalreporter.config.pluginmanager.get_plugin(MARKER)
+    """Show how many faults were tried, and name the options that had no effect."""
+    config = terminalreporter.config
+    values = command_line_values(config)
+    for note in values.replay_notes():
+        terminalreporter.write_line(note, yellow=True)
+    # With xdist, only the reports of the tests show that faults were tried.
+    all_reports = chain.from_iterable(terminalreporter.stats.values())
+    reports = [report for report in all_reports if hasattr(report, MARKER)]
+    hooks = config.pluginmanager.get_plugin(MARKER)
     if reports or (hooks is not None and hooks.has_tried_nothing):
         from pyredis_cluster.testing.finding.fault_hooks import write_summary
 
         write_summary(terminalreporter, reports)
-    else:
-        for name in _unused_settings(terminalreporter.config):
-            advice = "It needs --redis-find-bugs, --redis-faults or a test marked redis_faults."
-            terminalreporter.write_line(f"{name} had no effect. {advice}", yellow=True)
-
-
-def _unused_settings(config: pytest.Config) -> list[str]:
-    """The fault options that were given, if no option asks for faults."""
-    option = config.option
-    if is_search(config) or option.redis_faults or option.redis_fault_at or option.collectonly:
-        return []
-    names = [f"--redis-fault-{setting}" for setting in _FAULT_SETTINGS]
-    return [name for name in names if config.getoption(name) is not None]
+    elif not _asks_for_faults(values) and not config.option.collectonly:
+        advice = "It needs --redis-find-bugs, --redis-faults or a test marked redis_faults."
+        for option in values.given_in(Group.FAULTS):
+            terminalreporter.write_line(f"{values.name_of(option)} had no effect. {advice}", yellow=True)

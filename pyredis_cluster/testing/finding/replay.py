@@ -12,36 +12,69 @@ from typing import Final
 
 import pytest
 
-_is_dropped_flag = re.compile(
-    r"--|-[qvx]+|--(lf|ff|sw|last-failed|stepwise|pyargs|pdb|redis-(find-bugs|faults|baseline-update))"
-).fullmatch
-_is_dropped_option = re.compile(
-    r"-k|--(basetemp|junit-?xml|redis-(find-bugs-json|baseline|fail-on|fault-(kinds|budget|seed|at)))"
-).fullmatch
-"""These options select tests or faults, or would overwrite the files of the whole run."""
-_AS_MODULE: Final = ("python", "-m")
+from pyredis_cluster.finders.options import FAULT_AT, FIND_BUGS, FrontEnd, options_in
+
+_DROPPED_PYTEST_FLAGS: Final = re.compile(r"--|-[qvx]+|--(lf|ff|sw|last-failed|stepwise|pyargs|pdb)")
+_DROPPED_PYTEST_OPTIONS: Final = frozenset({"-k", "--basetemp", "--junitxml", "--junit-xml"})
+"""These options have a value. They select tests, or would overwrite the files of the whole run."""
 
 
 def replay_command(config: pytest.Config, test: str, point: str, *, with_search: bool = False) -> str:
     """A command that can be pasted into the shell where pytest was started."""
-    path, separator, name = test.partition("::")
-    path = str(config.rootpath / path).removeprefix(os.path.join(config.invocation_params.dir, ""))
-    # Only `python -m pytest` can import from the working directory.
-    is_module = sys.argv[0].endswith("__main__.py") and sys.argv[1:] == list(config.invocation_params.args)
-    words = [*_AS_MODULE * is_module, "pytest", path.replace(os.sep, "/") + separator + name]
-    words += [*["--redis-find-bugs"] * with_search, *_kept_arguments(config), f"--redis-fault-at={point}"]
+    words = [*_program(config), _test_argument(config, test)]
+    if with_search:
+        words.append(FIND_BUGS.name_in(FrontEnd.PYTEST))
+    words.extend(_kept_arguments(config))
+    words.append(f"{FAULT_AT.name_in(FrontEnd.PYTEST)}={point}")
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
 
 
+def _program(config: pytest.Config) -> list[str]:
+    """The words that have started pytest. Only `python -m pytest` can import from the working directory."""
+    script, *arguments = sys.argv
+    if script.endswith("__main__.py") and arguments == list(config.invocation_params.args):
+        return ["python", "-m", "pytest"]
+    return ["pytest"]
+
+
+def _test_argument(config: pytest.Config, test: str) -> str:
+    """The id of a test, with a path that is valid in the directory where pytest was started."""
+    path, separator, name = test.partition("::")
+    start_directory = os.path.join(config.invocation_params.dir, "")
+    path = str(config.rootpath / path).removeprefix(start_directory)
+    return path.replace(os.sep, "/") + separator + name
+
+
 def _kept_arguments(config: pytest.Config) -> Iterator[str]:
-    given = list(map(str, config.invocation_params.args))
-    for path in config.option.file_or_dir:
-        # The same word may also be the value of an option, as in `--cov app app`.
-        if places := [at for at, word in enumerate(given) if word == path]:
-            del given[min(places, key=lambda at: at > 0 and given[at - 1].startswith("-"))]
-    words = iter(given)
+    """The user's arguments that also apply to a replay."""
+    dropped = [option for option in options_in(FrontEnd.PYTEST) if not option.is_replayed]
+    dropped_flags = {option.name_in(FrontEnd.PYTEST) for option in dropped if option.is_flag}
+    dropped_with_value = {option.name_in(FrontEnd.PYTEST) for option in dropped if not option.is_flag}
+    dropped_with_value |= _DROPPED_PYTEST_OPTIONS
+    words = iter(_arguments_without_test_paths(config))
     for word in words:
-        if _is_dropped_option(word):
-            next(words, None)
-        elif not (_is_dropped_flag(word) or _is_dropped_option(word.partition("=")[0])):
+        if word in dropped_flags or _DROPPED_PYTEST_FLAGS.fullmatch(word):
+            continue
+        name, equals_sign, _ = word.partition("=")
+        if name not in dropped_with_value:
             yield word
+        elif not equals_sign:
+            next(words, None)  # Skip the value, too.
+
+
+def _arguments_without_test_paths(config: pytest.Config) -> list[str]:
+    words = [str(argument) for argument in config.invocation_params.args]
+    for path in config.option.file_or_dir:
+        if path in words:
+            del words[_index_of_test_path(words, path)]
+    return words
+
+
+def _index_of_test_path(words: list[str], path: str) -> int:
+    """Prefer a place that follows no option: the same word may be a value, as in `--cov app app`."""
+    previous = ""
+    for index, word in enumerate(words):
+        if word == path and not previous.startswith("-"):
+            return index
+        previous = word
+    return words.index(path)

@@ -9,23 +9,22 @@ import sys
 import threading
 import warnings
 from collections.abc import Generator, Iterator
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 import pytest
 
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.finders.faults import search_kinds
-from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.from_options import search_request_of
+from pyredis_cluster.finders.options import FIND_BUGS_JSON
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import Report
-from pyredis_cluster.finders.search import Request, Search, strict_option
+from pyredis_cluster.finders.search import Search
 from pyredis_cluster.server import real_time
-from pyredis_cluster.testing.finding.choices import FaultOptions, baseline_of, fakeredis_hint
+from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
 from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.fault_block import injector_in_place
@@ -36,7 +35,6 @@ from pyredis_cluster.testing.finding.options import NO_PAIRS, NO_SEARCH
 from pyredis_cluster.testing.finding.progress import Progress
 from pyredis_cluster.testing.finding.replay import replay_command
 from pyredis_cluster.testing.finding.search_runs import SearchRuns
-from pyredis_cluster.testing.fixtures.ini_values import lines_of, option_path
 from pyredis_cluster.testing.loop_thread import SHARED
 
 _BUDGET: Final = 1000
@@ -53,17 +51,14 @@ class SearchHooks:
     """
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
-        self._config, self._runner = config, runner
-        self._options = options = FaultOptions(config)
-        choice = replace(options.choice, **{"budget": _BUDGET} | options.overrides)
-        choice.kinds = search_kinds(options.kinds)
-        strict = strict_option("--redis-", config.option.redis_fail_on, options.kinds, options.replayed)
-        caches = Caches([*lines_of(config, "redis_cache_keys"), *(config.option.redis_cache_keys or ())])
-        self._request = Request(
-            choice, baseline_of(config), options.replayed, strict, caches, "budget" in options.overrides
-        )
-        path = config.option.redis_find_bugs_json
-        self._json_path = option_path(config, path) if path else None
+        self._config = config
+        self._runner = runner
+        self._options = option_values(config)
+        try:
+            self._request = search_request_of(self._options, default_budget=_BUDGET)
+        except ValueError as error:
+            raise pytest.UsageError(str(error)) from None
+        self._json_path = self._options.get(FIND_BUGS_JSON)
         self._items: dict[str, pytest.Item] = {}
         self._tests: dict[str, Test] = {}
         self._results, self._excluded = Results(), 0
@@ -130,7 +125,7 @@ class SearchHooks:
         limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
         time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
         search = Search(list(self._tests.values()), request, time)
-        runs = SearchRuns(self._runner, self._items, request, self._options.allowed_errors, self._rows)
+        runs = SearchRuns(self._runner, self._items, request, allowed_errors_of(self._options), self._rows)
         self._runner.hides_reports = True
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):

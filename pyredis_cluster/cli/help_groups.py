@@ -1,0 +1,70 @@
+"""Lists the options of `up` and `run` under headings in `--help`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Enum
+from typing import Any, Final
+
+import click
+
+from pyredis_cluster.finders.options import Group
+
+HelpRow = tuple[str, str]
+"""The names of an option, and its help text."""
+
+
+class Heading(Enum):
+    """The headings of all options but the bug finders', which have a `Group`."""
+
+    COMMON = "Common options"
+    EMULATION = "Emulation"
+    DATA = "Data and configuration"
+    NETWORK = "Network"
+    SENTINEL = "Sentinel"
+    PROCESSES = "Processes"
+
+
+_ORDER: Final = (Heading.COMMON, *Group, *(heading for heading in Heading if heading is not Heading.COMMON))
+
+
+class _GroupedOption(click.Option):
+    """An option with a heading. Its `short_flag` is only shown: the command has to parse it."""
+
+    def __init__(self, *args: Any, heading: Heading | Group, short_flag: str = "", **settings: Any) -> None:
+        super().__init__(*args, **settings)
+        self.heading = heading
+        self._short_flag = short_flag
+
+    def get_help_record(self, ctx: click.Context) -> HelpRow | None:
+        row = super().get_help_record(ctx)
+        if row is None or not self._short_flag:
+            return row
+        names, text = row
+        return f"{self._short_flag}, {names}", text
+
+
+def grouped_option(
+    *names: str, heading: Heading | Group, **settings: Any
+) -> Callable[[Callable[..., int]], Callable[..., int]]:
+    """Like `click.option`, for an option that `--help` lists under `heading`."""
+    return click.option(*names, cls=_GroupedOption, heading=heading, **settings)
+
+
+class GroupedCommand(click.Command):
+    """A command whose help has a section for each heading."""
+
+    def sections(self, context: click.Context) -> dict[str, list[HelpRow]]:
+        """The visible options under each heading. `--help` itself is among the common ones."""
+        sections: dict[str, list[HelpRow]] = {heading.value: [] for heading in _ORDER}
+        for parameter in self.get_params(context):
+            heading = parameter.heading if isinstance(parameter, _GroupedOption) else Heading.COMMON
+            row = parameter.get_help_record(context)
+            if row is not None:
+                sections[heading.value].append(row)
+        return {title: rows for title, rows in sections.items() if rows}
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for title, rows in self.sections(ctx).items():
+            with formatter.section(title):
+                formatter.write_dl(rows)

@@ -1,0 +1,66 @@
+"""Builds the inputs of the bug finders from the options of pytest or `run`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pyredis_cluster.finders import options
+from pyredis_cluster.finders.baseline import Baseline
+from pyredis_cluster.finders.faults import SEARCH_KINDS, search_kinds
+from pyredis_cluster.finders.judge.caches import Caches
+from pyredis_cluster.finders.names import NAMES
+from pyredis_cluster.finders.options import OptionValues
+from pyredis_cluster.finders.plan.choice import BUDGET, Choice
+from pyredis_cluster.finders.search import Request, strict_option
+
+
+def choice_overrides(values: OptionValues) -> dict[str, Any]:
+    """The fields of `Choice` that the options set, except `kinds`."""
+    fields = {
+        "budget": values.get(options.FAULT_BUDGET),
+        "seed": values.get(options.FAULT_SEED),
+        "outage_s": values.get(options.FAULT_OUTAGE),
+        "timeout_s": values.get(options.FAULT_TIMEOUT),
+    }
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def choice_of(values: OptionValues) -> Choice:
+    """The choice for strict fault runs."""
+    # Tests with the marker `redis_faults` have strict runs even during a search.
+    kinds = [kind for kind in _named_kinds(values) if kind not in SEARCH_KINDS]
+    return Choice(kinds, **choice_overrides(values))
+
+
+def baseline_of(values: OptionValues) -> Baseline:
+    """Read the baseline that the options name. Raises ValueError."""
+    return Baseline(
+        values.get(options.BASELINE),
+        NAMES,
+        updates=values.is_set(options.BASELINE_UPDATE),
+        update_option=values.name_of(options.BASELINE_UPDATE),
+    )
+
+
+def search_request_of(values: OptionValues, default_budget: int = BUDGET) -> Request:
+    """The request for a bug search. Raises ValueError if the baseline cannot be read."""
+    kinds = _named_kinds(values)
+    replayed = values.get(options.FAULT_AT)
+    has_budget = values.is_set(options.FAULT_BUDGET)
+    choice = choice_of(values)
+    choice.kinds = search_kinds(kinds)
+    if not has_budget:
+        choice.budget = default_budget
+    return Request(
+        choice,
+        baseline_of(values),
+        only=replayed,
+        strict_option=strict_option(values.front_end.value, values.get(options.FAIL_ON), kinds, replayed),
+        caches=Caches(values.get_all(options.CACHE_KEYS)),
+        has_budget=has_budget,
+    )
+
+
+def _named_kinds(values: OptionValues) -> list[str]:
+    kinds = values.get(options.FAULT_KINDS)
+    return [] if kinds is None else list(kinds)

@@ -1,0 +1,156 @@
+"""pytest, `run` and the replay command get the bug finders' options from one declaration."""
+
+import shlex
+import subprocess
+import sys
+
+import click
+import pytest
+
+from pyredis_cluster.cli import commands
+from pyredis_cluster.cli.run.tool_options import chosen_tool, tool_options
+from pyredis_cluster.finders import options
+from pyredis_cluster.finders.options import FrontEnd, Group, Option, OptionValues
+from pyredis_cluster.testing.finding.choices import option_values
+from pyredis_cluster.testing.finding.replay import replay_command
+
+pytest_plugins = "pytester"
+
+PLUGIN = "-ppyredis_cluster.testing.plugin"
+ACCEPTED = [
+    "--faults --fault-budget=0 --fault-seed=-1 --fault-outage=4000 --fault-timeout=100000",
+    "--faults --fault-timeout=inf --fault-kinds=Lost-Reply,kill",
+    "--faults --fault-kinds= --fault-at= --baseline= --cluster-check-json=",
+    "--find-bugs --fault-kinds=app_crash --fail-on=warning --cache-keys=a --cache-keys=b",
+    "--fault-at=lost_reply:incr:1 --fail-on=error --cache-keys=a --baseline=known",
+    "--fault-at=app_crash:incr:1",
+    "--check-for=memorystore --baseline=known --baseline-update",
+]
+REFUSED = {
+    "--faults --fault-budget=-1": "--fault-budget: must be 0 or more",
+    "--faults --fault-seed=1.5": "--fault-seed: '1.5' is not an integer",
+    "--faults --fault-outage=0": "--fault-outage: must be more than 0",
+    "--faults --fault-outage=inf": "--fault-outage: must be a finite number",
+    "--faults --fault-timeout=nan": "--fault-timeout: must be more than 0",
+    "--faults --fault-timeout=1s": "--fault-timeout: '1s' is not a number",
+    "--faults --fault-kinds=app_crash": "--fault-kinds: only the bug search has",
+    "--find-bugs --fault-kinds=crash": "--fault-kinds: there is no kind",
+    "--fault-at=nowhere": "--fault-at: 'nowhere' is not an injection point",
+    "--find-bugs --fail-on=note": "--fail-on: must be error or warning",
+    "--find-bugs --faults": "--find-bugs cannot be used with --faults",
+    "--find-bugs --baseline-update": "--baseline-update needs --baseline FILE",
+    "--faults --fail-on=error": "--fail-on needs --find-bugs",
+    "--cluster-check --cache-keys=a": "--cache-keys needs --find-bugs",
+    "--baseline=known": "--baseline needs --find-bugs, --cluster-check or --check-for",
+    "--cluster-check-json=.": "--cluster-check-json: .* is a directory",
+    "--check-for=memorystore --check-for=azure-cache": "--check-for accepts one service",
+}
+
+
+@pytest.fixture
+def configure_pytest(pytester, monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    return lambda line: pytester.parseconfigure(PLUGIN, *for_pytest(line).split())
+
+
+def for_pytest(text):
+    return text.replace("--", "--redis-")
+
+
+def parse_run(line):
+    return commands.run.make_context("run", [*line.split(), "--", "pytest", "-v"])
+
+
+@pytest.mark.parametrize("line", ACCEPTED)
+def test_both_front_ends_accept(configure_pytest, line):
+    arguments = parse_run(line).params
+    chosen_tool(arguments)
+    in_run = OptionValues(FrontEnd.RUN, arguments)
+    in_pytest = option_values(configure_pytest(line))
+    for option in options.OPTIONS:
+        expected = in_run.get_all(option)
+        if option.is_path:
+            expected = [path.absolute() for path in expected]
+        assert in_pytest.get_all(option) == expected
+
+
+@pytest.mark.parametrize("line", REFUSED)
+def test_both_front_ends_refuse(configure_pytest, line):
+    with pytest.raises(click.UsageError, match=REFUSED[line]):
+        chosen_tool(parse_run(line).params)
+    with pytest.raises(pytest.UsageError, match=for_pytest(REFUSED[line])):
+        configure_pytest(line)
+
+
+@pytest.fixture(params=[True, False], ids=["replayed", "not replayed"])
+def depth(request):
+    option = Option("depth", Group.SEARCH, "Depth.", parse=int, is_replayed=request.param, ini_help="depth")
+    options.OPTIONS.append(option)
+    yield option
+    options.OPTIONS.remove(option)
+
+
+def test_a_new_option_needs_one_declaration(configure_pytest, depth):
+    run = click.command("run")(tool_options(lambda **_: 0))
+    arguments = run.make_context("run", ["--find-bugs", "--depth=3"]).params
+    assert OptionValues(FrontEnd.RUN, arguments).get(depth) == 3
+
+    assert option_values(configure_pytest("-oredis_depth=2")).get(depth) == 2
+    with pytest.raises(pytest.UsageError, match="--redis-depth needs --redis-find-bugs"):
+        configure_pytest("--depth=3")
+    config = configure_pytest("-oredis_depth=2 --find-bugs --depth 3")
+    assert option_values(config).get(depth) == 3
+
+    kept = ["--redis-depth", "3"] if depth.is_replayed else []
+    replay = shlex.split(replay_command(config, "a.py::test", "kill:get:1"))
+    assert replay == ["pytest", "a.py::test", PLUGIN, "-oredis_depth=2", *kept, "--redis-fault-at=kill:get:1"]
+
+
+@pytest.mark.parametrize(
+    ("line", "is_verbose", "directives"),
+    [
+        ("", False, ""),
+        ("-v", True, ""),
+        ("--verbose", True, ""),
+        ("--maxmemory 1mb -v", True, "--maxmemory 1mb"),
+        ("--appendonly -v", True, "--appendonly"),
+        ("--requirepass -v", False, "--requirepass -v"),
+        ("--requirepass -vault", False, "--requirepass -vault"),
+        ("--cache-keys -v", False, ""),
+    ],
+)
+def test_verbose_takes_nothing_from_the_command_or_from_values(line, is_verbose, directives):
+    context = parse_run(f"--find-bugs {line}")
+    assert chosen_tool(context.params).__self__.is_verbose is is_verbose
+    assert context.args == directives.split()
+    assert context.params["command"] == ["pytest", "-v"]
+
+
+def test_verbose_is_never_silently_ignored(capsys):
+    with pytest.raises(click.UsageError, match="--verbose needs --find-bugs"):
+        chosen_tool(parse_run("--faults -v").params)
+    chosen_tool(parse_run("--fault-at=kill:get:1 -v").params)
+    assert "--verbose has no effect in a replay" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("command", [commands.up, commands.run], ids=["up", "run"])
+def test_the_help_has_each_option_under_its_heading(command):
+    text = command.get_help(click.Context(command))
+    headings = [line for line in text.splitlines() if line.endswith(":") and not line.startswith(" ")]
+    assert headings[0] == "Common options:"
+    for option in command.params:
+        if not option.hidden:
+            section = text.partition(f"\n{option.heading.value}:\n")[2].partition("\n\n")[0]
+            assert option.opts[0] in section.split()
+
+
+@pytest.mark.slow
+def test_a_plain_run_of_pytest_imports_only_the_declarations(pytester, monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    program = f"import pytest, sys; pytest.main([{PLUGIN!r}]); print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert "click" not in modules
+    assert {name for name in modules if ".finders." in name or ".finding." in name} == {
+        "pyredis_cluster.finders.options",
+        "pyredis_cluster.testing.finding.options",
+    }
