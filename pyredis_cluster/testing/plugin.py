@@ -230,7 +230,8 @@ def _lent(request: pytest.FixtureRequest, pool: Pool, kind: type[Any], marker: s
             # traceback of this plugin would not help.
             pytest.fail(reason, pytrace=False)
         servers.surroundings.log.clear()
-        vars(request.node).setdefault(_LENT, []).append((servers, pool.thread))
+        already_lent = getattr(request.node, _LENT, [])
+        setattr(request.node, _LENT, [*already_lent, (servers, pool.thread)])
         lending.callback(_end_test, servers, pool, request.node.nodeid, threading.enumerate())
         yield servers
 
@@ -270,7 +271,8 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     """Add the events and logs of the servers to the report of a failed test."""
     outcome = yield
     if outcome.excinfo is None and (report := outcome.get_result()).failed:
-        lent, fixtures = vars(item).get(_LENT, []), getattr(item, "funcargs", {})
+        lent = getattr(item, _LENT, [])
+        fixtures = getattr(item, "funcargs", {})
         if (application := item.config.pluginmanager.get_plugin(_APPLICATION)) is not None:
             lent = [*lent, *[(servers, application.pool.thread) for servers in application.servers]]
             if advice := application.advice_for(item):

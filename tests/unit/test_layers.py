@@ -347,6 +347,47 @@ def test_the_command_line_uses_nothing_that_is_for_tests_in_python(imports: list
     assert [str(each) for each in imports if (each.layer, each.imported_layer) == ("cli", "testing")] == []
 
 
+def private_uses_in(tree: ast.Module) -> Iterator[str]:
+    """The private attributes of other objects that a module uses, and its `vars` of pytest's nodes."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(
+                value=ast.Name("self" | "cls" | "os" | "sys") | ast.Call(func=ast.Name("super"))
+            ):
+                pass
+            case (
+                ast.Attribute(attr=name)
+                | ast.Call(args=[_, ast.Constant(str(name)), *_])
+                | ast.Subscript(slice=ast.Constant(str(name)))
+            ):
+                if re.fullmatch(r"_[a-z]\w*", name) and name not in ("_asdict", "_replace"):
+                    yield name
+            case ast.Call(func=ast.Name("vars"), args=[owner]):
+                if ast.unparse(owner).endswith(("item", "node", "session", "config", "request")):
+                    yield ast.unparse(node)
+
+
+def test_one_module_uses_the_private_parts_of_pytest(
+    trees: dict[Path, ast.Module], imports: list[Import]
+) -> None:
+    internals = ROOT / "testing/finding/pytest_internals.py"
+    assert {each.importer for each in imports if each.module.startswith("_pytest")} == {internals}
+    assert {"_setupstate", "_tmp_path_factory", "_obj", "vars(item)"} <= set(
+        private_uses_in(trees[internals])
+    )
+
+    paths = {each.importer for each in imports if each.module.partition(".")[0] == "pytest"}
+    paths.update(internals.parent.glob("*.py"))
+    uses = {path.name: set(private_uses_in(trees[path])) for path in paths - {internals}}
+    assert {name: used for name, used in uses.items() if used} == {
+        "ini_values.py": {"_inicfg"},  # of pytest: every run reads it, and should not import the rest
+        "hooks.py": {"_servers"},  # of our fakeredis adapter
+        "child_processes.py": {"_threads_wakeups"},  # of concurrent.futures
+        "coverage_pause.py": {"_collector", "_instances"},  # of coverage.py
+        "flushed_rows.py": {"_blocking_manager", "_databases_names", "_fixture_setup", "_meta"},  # of Django
+    }
+
+
 def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]) -> None:
     core = tuple(f"{PACKAGE}.execution.{name}." for name in ("server_state", "session", "call", "gate"))
     knowing = {

@@ -6,7 +6,9 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 import pytest
-from _pytest.reports import TestReport  # pytest 6 does not export it.
+
+from pyredis_cluster.testing.finding import pytest_internals
+from pyredis_cluster.testing.finding.pytest_internals import TestReport
 
 
 class Failures:
@@ -16,20 +18,25 @@ class Failures:
         self._texts = {f"{tool}::{title}": text for title, text in texts.items()}
 
     def add_to_junit(self, config: pytest.Config) -> None:
-        """Call this before the file is written. Other plugins would take the reports for those of tests."""
-        for plugin in config.pluginmanager.get_plugins():
-            for name, text in self._texts.items() if type(plugin).__name__ == "LogXML" else ():
-                for report in (_report(name, "setup", text), _report(name, "teardown", None)):
-                    plugin.pytest_runtest_logreport(report)
+        """Add the failures to the JUnit XML, before it is written. Other plugins do not see them."""
+        for writer in pytest_internals.junit_writers(config):
+            for name, text in self._texts.items():
+                writer.pytest_runtest_logreport(_report(name, "setup", "failed", text))
+                writer.pytest_runtest_logreport(_report(name, "teardown", "passed"))
 
     def add_to_summary(self, terminal: Any) -> None:
-        """Call this after pytest has printed its own errors in full."""
+        """Count the failures as errors in pytest's last line, after it has printed its own in full."""
         for name in self._texts:
-            terminal.stats.setdefault("error", []).append(_report(name, "teardown", ""))
-        terminal._set_main_color()
+            terminal.stats.setdefault("error", []).append(_report(name, "teardown", "failed"))
+        pytest_internals.update_summary_color(terminal)
 
 
-def _report(name: str, when: Literal["setup", "teardown"], text: str | None) -> TestReport:
+def _report(
+    name: str,
+    when: Literal["setup", "teardown"],
+    outcome: Literal["passed", "failed"],
+    text: str | None = None,
+) -> TestReport:
     return TestReport(
-        name, (name, None, name), {}, "passed" if text is None else "failed", text or None, when
+        nodeid=name, location=(name, None, name), keywords={}, outcome=outcome, longrepr=text, when=when
     )

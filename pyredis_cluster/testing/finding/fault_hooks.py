@@ -19,6 +19,7 @@ from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.finders.report.texts import NO_REQUESTS, condition_of, listener_text, notes_on
 from pyredis_cluster.finders.strict import Campaign
+from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, without_pytest_timeout
@@ -69,7 +70,9 @@ class FaultHooks:
         reports = self._run_all(item, marker)
         # The runs have kept the fixtures of wider scopes. End those that the next test does not share.
         ending = pytest.CallInfo.from_call(
-            lambda: item.session._setupstate.teardown_exact(nextitem), "teardown", reraise=KeyboardInterrupt
+            lambda: pytest_internals.tear_down_except(item.session, nextitem),
+            "teardown",
+            reraise=KeyboardInterrupt,
         )
         if ending.excinfo is not None:
             reports[-1] = pytest.TestReport.from_item_and_call(item, ending)
@@ -173,7 +176,7 @@ def _of_replay(active: ActiveRun) -> _Tally:
 
 def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.TestReport:
     """A report that replaces `passed`. It is made by the usual hooks, so that `xfail` applies."""
-    vars(item)["funcargs"] = {}
+    pytest_internals.allow_late_report(item)
 
     def fail() -> None:
         raise pytest.fail.Exception(text, pytrace=False) from None

@@ -5,17 +5,18 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 import pytest
-from _pytest.runner import runtestprotocol
 
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.plan.choice import Choice
 from pyredis_cluster.finders.points import Point
 from pyredis_cluster.finders.record.runs import Injection, Run
+from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.child_processes import ChildProcessHooks
 from pyredis_cluster.testing.finding.fault_block import connecting_for, ended_in_time, injector_in_place
 from pyredis_cluster.testing.finding.fixture_repair import repair_fixtures
@@ -25,7 +26,7 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 Watch = Callable[[Injector, Callable[[], BaseException | None]], contextlib.AbstractContextManager[None]]
 """Makes a context for the call of a test. At its end, the given function returns the test's exception."""
 _LEAST_FIXTURE_S: Final = 10.0
-_DECIDING_PLUGINS: Final = ("_pytest.", "pyredis_cluster.", "pytest_check.")
+_DECIDING_PLUGINS: Final = (pytest_internals.BUILT_IN_PLUGINS, "pyredis_cluster.", "pytest_check.")
 """These plugins decide the outcome of a test when its report is made."""
 
 
@@ -65,33 +66,28 @@ class ItemRunner(ChildProcessHooks):
 
     def run(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
         """Make the attempt, and return it. Only the fixtures of the function's scope are torn down."""
-        item._report_sections.clear()
-        if getattr(item, "cls", None) is not None and "_instance" in vars(item):
-            # A method gets a new object of its class.
-            del vars(item)["_instance"]
-            vars(item)["_obj"] = None
+        pytest_internals.forget_previous_run(item)
         ending = self.ending_processes(item.config, lambda: active.error or active.run.failure)
         processes = ending if active.point or active.limit_s else contextlib.nullcontext()
         repeating = contextlib.nullcontext() if active.limit_s is None else self._repeating(item, active)
         with processes, pytest.MonkeyPatch.context() as patches, connecting_for(active.point):
             patches.setattr(self, "current", active)
             with repeating:
-                active.reports = runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
+                active.reports = pytest_internals.run_without_logging(item)
         return active
 
     @contextlib.contextmanager
     def _repeating(self, item: pytest.Item, active: ActiveRun) -> Iterator[None]:
         """A context for a run that leaves no trace in reports, in the cluster check or in later runs."""
-        usual_hooks = item.session.gethookproxy
-
-        def hooks_for(path: Path) -> _Unreported:
-            return _Unreported(usual_hooks(path), active, hides_reports=self.hides_reports)
-
-        with pytest.MonkeyPatch.context() as patches, without_checks():
+        unreported = partial(_Unreported, active=active, hides_reports=self.hides_reports)
+        with (
+            pytest.MonkeyPatch.context() as patches,
+            pytest_internals.wrapping_hooks(item.session, unreported),
+            without_checks(),
+        ):
             # The traceback is not shown, and in other styles it takes longer than the run.
             patches.setattr(item.config.option, "tbstyle", "native")
             patches.setattr(item, "user_properties", list(item.user_properties))
-            patches.setitem(vars(item.session), "gethookproxy", hooks_for)
             yield
             if active.error is not None:
                 with self.limiting_fixtures(item, active):
@@ -131,14 +127,18 @@ class ItemRunner(ChildProcessHooks):
             with injector.noting_own_errors(), active.watch(injector, lambda: active.error):
                 with ended_in_time(injector, active.limit_s):
                     outcome = yield
-                active.error = outcome.excinfo[1] if outcome.excinfo else _kept_error(item) or active.error
+                active.error = (
+                    outcome.excinfo[1]
+                    if outcome.excinfo
+                    else pytest_internals.unittest_error(item) or active.error
+                )
                 self.exit_if_forked(active.error)
         if active.limit_s is not None and not isinstance(
             active.error, KeyboardInterrupt | pytest.exit.Exception
         ):
             # Plugins must not repeat this run, or describe its failure.
             outcome.force_result(None)
-            vars(item).pop("_excinfo", None)
+            pytest_internals.forget_unittest_errors(item)
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_makereport(
@@ -194,27 +194,12 @@ def without_checks() -> Iterator[None]:
         yield
 
 
-def _kept_error(item: pytest.Item) -> BaseException | None:
-    """The exception of a test of unittest, which does not raise it."""
-    return next((each.value for each in getattr(item, "_excinfo", None) or ()), None)
-
-
 def call_again(item: pytest.Item) -> None:
     """Call the test once more with the fixtures that it has. Its exception is propagated."""
-    with _errors_apart(item):
+    with pytest_internals.separate_unittest_errors(item):
         item.runtest()
-        if error := _kept_error(item):
+        if error := pytest_internals.unittest_error(item):
             raise error
-
-
-@contextlib.contextmanager
-def _errors_apart(item: pytest.Item) -> Iterator[None]:
-    earlier = vars(item).pop("_excinfo", None)
-    try:
-        yield
-    finally:
-        vars(item).pop("_excinfo", None)
-        vars(item).update({"_excinfo": earlier} if earlier else {})
 
 
 def without_pytest_timeout(item: pytest.Item) -> None:

@@ -48,9 +48,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         else:
             group.addoption(name, metavar=option.metavar, help=text)
     for option in OPTIONS:
-        if option.ini_help:
-            key = option.key_in(FrontEnd.PYTEST)
-            parser.addini(key, option.ini_help, type="linelist" if option.is_repeatable else None)
+        if not option.ini_help:
+            continue
+        key = option.key_in(FrontEnd.PYTEST)
+        if option.is_repeatable:
+            parser.addini(key, option.ini_help, type="linelist")
+        else:
+            parser.addini(key, option.ini_help)
 
 
 def command_line_values(config: pytest.Config) -> OptionValues:

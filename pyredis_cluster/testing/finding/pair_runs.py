@@ -5,11 +5,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from pathlib import Path
 from typing import Final, NamedTuple
 
 import pytest
-from _pytest.debugging import post_mortem
 
 from pyredis_cluster.finders.engine import RunSpec
 from pyredis_cluster.finders.guard.boundary import Boundary
@@ -24,6 +22,7 @@ from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.interleavings import race_text
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
 from pyredis_cluster.testing.finding.django_tests import flushes_database
 from pyredis_cluster.testing.finding.item_runner import ActiveRun
@@ -66,7 +65,7 @@ class PairRuns:
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
-        boundary = Boundary(refusals.append, _scratch_of(item))
+        boundary = Boundary(refusals.append, pytest_internals.base_temp_directory(item.config))
         guard = Guard(
             boundary,
             is_flushed=flushes_database(item),
@@ -84,7 +83,7 @@ class PairRuns:
         """Run the test without extra calls, and watch its effects."""
         rehearsal = Rehearsal()
         handover_lines: set[str] = set()
-        boundary = Boundary(rehearsal.note_effect, _scratch_of(item))
+        boundary = Boundary(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
         guard = Guard(boundary, is_flushed=flushes_database(item), handover_lines=handover_lines)
 
         @contextlib.contextmanager
@@ -118,12 +117,6 @@ class PairRuns:
         return pair
 
 
-def _scratch_of(item: pytest.Item) -> Path | None:
-    """The folder that holds `tmp_path`; None if that plugin is off."""
-    factory = getattr(item.config, "_tmp_path_factory", None)
-    return factory.getbasetemp() if factory is not None else None
-
-
 def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
     """Open the debugger in the paused call, at its last frame outside the client."""
     last = entry = stopped.__traceback__
@@ -136,4 +129,4 @@ def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
     capture = config.pluginmanager.get_plugin("capturemanager")
     with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
         config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
-    post_mortem(stopped.__traceback__)
+    pytest_internals.post_mortem(stopped.__traceback__)

@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from pyredis_cluster.finders.report.progress_lines import ProgressLines
+from pyredis_cluster.testing.finding import pytest_internals
 
 
 class Progress:
@@ -17,7 +18,7 @@ class Progress:
         self._worker = getattr(config, "workerinput", {}).get("workerid")
         self._file = None
         if self._terminal is not None and self._terminal.isatty:
-            self._file = self._terminal._tw._file
+            self._file = pytest_internals.output_file(self._terminal)
         self._lines = ProgressLines(total, self._write_line)
         self._total = total
         self._done = 0
@@ -43,11 +44,12 @@ class Progress:
             sys.stderr.write(f"[{self._worker}] {line}\n")
             sys.stderr.flush()
         elif self._terminal is not None:
-            if self._terminal._tw.width_of_current_line:
+            if pytest_internals.has_unfinished_line(self._terminal):
                 self._terminal.write("\n")
             self._terminal.write(f"{line}\n", flush=True)
 
     def _show(self, text: str) -> None:
+        """Write the text, and move the cursor back so that the next output overwrites it."""
         self._width = len(text)
         if self._file is not None:
             self._file.write(text + "\b" * len(text))

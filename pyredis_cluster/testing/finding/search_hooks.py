@@ -24,6 +24,7 @@ from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import Report
 from pyredis_cluster.finders.search import Search
 from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.choices import allowed_errors_of, fakeredis_hint, option_values
 from pyredis_cluster.testing.finding.coverage_pause import without_coverage
 from pyredis_cluster.testing.finding.failures import Failures
@@ -96,11 +97,10 @@ class SearchHooks:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_teardown(self, item: pytest.Item, nextitem: object) -> Generator[None, Any, None]:
         """After the last test, keep the fixtures of the session for the search."""
-        state: Any = item.session._setupstate
-        with pytest.MonkeyPatch.context() as patches:
-            if nextitem is None and not self._forked.is_in_child:
-                keeping_session = partial(state.teardown_exact, item.session)
-                patches.setitem(vars(state), "teardown_exact", lambda _: keeping_session())
+        if nextitem is not None or self._forked.is_in_child:
+            yield
+            return
+        with pytest_internals.keeping_session_fixtures(item.session):
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -115,7 +115,7 @@ class SearchHooks:
         elif self._tests:
             self._search(real_time.monotonic() - began_s)
         try:
-            session._setupstate.teardown_exact(None)
+            pytest_internals.tear_down_except(session, kept=None)
         except (Exception, pytest.fail.Exception) as error:
             failure = Failure.of(error)
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")

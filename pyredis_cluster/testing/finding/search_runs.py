@@ -25,6 +25,7 @@ from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.search import Request
 from pyredis_cluster.server import real_time
+from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.backoff import without_backoff
 from pyredis_cluster.testing.finding.flushed_rows import FlushedRows
 from pyredis_cluster.testing.finding.item_runner import ActiveRun, ItemRunner, call_again
@@ -81,7 +82,7 @@ class SearchRuns:
             return
         limited = self._runner.limiting_fixtures(self._latest, ActiveRun(None, 0, self._choice))
         with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
-            node.session._setupstate.teardown_exact(node)  # type: ignore[arg-type]
+            pytest_internals.tear_down_except(node.session, node)
 
     def _run(self, item: pytest.Item, spec: RunSpec) -> Run:
         options = {"finds_lines": True, "is_detailed": True, "is_follow_up": spec.is_follow_up}

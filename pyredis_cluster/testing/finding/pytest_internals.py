@@ -1,0 +1,135 @@
+"""The bug finders' uses of pytest's private modules and attributes. Look here if a new pytest breaks them.
+
+The cluster check imports this module with pytest 6. The functions for repeating tests need pytest 7.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from _pytest.debugging import post_mortem as post_mortem
+from _pytest.nodes import Node
+from _pytest.reports import TestReport as TestReport  # pytest 6 does not export it.
+from _pytest.runner import runtestprotocol
+
+BUILT_IN_PLUGINS: Final = "_pytest."
+"""The prefix of the module names of pytest's own plugins."""
+
+
+def forget_previous_run(item: pytest.Item) -> None:
+    """Drop a test's captured output, and let a test method get a new instance of its class."""
+    item._report_sections.clear()
+    if getattr(item, "cls", None) is not None and "_instance" in vars(item):
+        del vars(item)["_instance"]
+        vars(item)["_obj"] = None
+
+
+def run_without_logging(item: pytest.Item) -> list[TestReport]:
+    """Set up and call a test, and tear down only its function-scoped fixtures. Returns the reports."""
+    return runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
+
+
+def allow_late_report(item: pytest.Item) -> None:
+    """Let report hooks run for a finished test. They read its fixture values, which pytest has dropped."""
+    vars(item)["funcargs"] = {}
+
+
+@contextlib.contextmanager
+def wrapping_hooks(session: pytest.Session, wrap: Callable[[Any], object]) -> Iterator[None]:
+    """A context in which each test calls its hooks on `wrap(hooks)`."""
+    hooks_for = session.gethookproxy
+    with pytest.MonkeyPatch.context() as patches:
+        patches.setitem(vars(session), "gethookproxy", lambda path: wrap(hooks_for(path)))
+        yield
+
+
+def tear_down_except(session: pytest.Session, kept: Node | None) -> None:
+    """Tear down all fixtures but those of the node `kept` and its parents. Their errors are propagated."""
+    session._setupstate.teardown_exact(kept)  # type: ignore[arg-type]
+
+
+@contextlib.contextmanager
+def keeping_session_fixtures(session: pytest.Session) -> Iterator[None]:
+    """A context in which the teardown of the last test spares the session-scoped fixtures."""
+    state: Any = session._setupstate
+    tear_down = state.teardown_exact
+    with pytest.MonkeyPatch.context() as patches:
+        patches.setitem(vars(state), "teardown_exact", lambda _: tear_down(session))
+        yield
+
+
+def nodes_with_failed_setup(session: pytest.Session) -> list[Node]:
+    """The active nodes, such as modules and classes, whose setup error pytest would raise again."""
+    return [node for node, (_, error) in session._setupstate.stack.items() if error is not None]
+
+
+def is_broken_fixture(fixture: Any) -> bool:
+    """Whether pytest would refuse to set the fixture up again."""
+    if fixture.cached_result is None:
+        return bool(fixture._finalizers)  # An exception in a hook has ended its setup halfway.
+    _, _, error = fixture.cached_result
+    return error is not None  # pytest raises it again until the fixture's scope ends.
+
+
+def pop_finalizers(fixture: Any) -> Iterator[Callable[[], object]]:
+    """Remove and yield a fixture's finalizers, the newest first."""
+    while fixture._finalizers:
+        yield fixture._finalizers.pop()
+
+
+def forget_fixture_result(fixture: Any) -> None:
+    """Drop a fixture's cached value or error, so that the next test sets it up again."""
+    fixture.cached_result = None
+
+
+def unittest_error(item: pytest.Item) -> BaseException | None:
+    """The first exception of a unittest test, which pytest stores instead of raising it."""
+    stored: list[pytest.ExceptionInfo[BaseException]] | None = getattr(item, "_excinfo", None)
+    return stored[0].value if stored else None
+
+
+def forget_unittest_errors(item: pytest.Item) -> None:
+    """Drop the stored exceptions of a unittest test, so that no report shows them."""
+    vars(item).pop("_excinfo", None)
+
+
+@contextlib.contextmanager
+def separate_unittest_errors(item: pytest.Item) -> Iterator[None]:
+    """A context that begins without the stored exceptions of a unittest test, and then restores them."""
+    earlier = vars(item).pop("_excinfo", None)
+    try:
+        yield
+    finally:
+        forget_unittest_errors(item)
+        if earlier:
+            vars(item)["_excinfo"] = earlier
+
+
+def base_temp_directory(config: pytest.Config) -> Path | None:
+    """The directory that holds `tmp_path`; None if that plugin is off."""
+    factory = getattr(config, "_tmp_path_factory", None)
+    return factory.getbasetemp() if factory is not None else None
+
+
+def junit_writers(config: pytest.Config) -> list[Any]:
+    """The plugins that write JUnit XML. There is none without `--junitxml`."""
+    return [plugin for plugin in config.pluginmanager.get_plugins() if type(plugin).__name__ == "LogXML"]
+
+
+def update_summary_color(terminal: Any) -> None:
+    """Let the terminal reporter choose the colour of its last line again, after a change to its `stats`."""
+    terminal._set_main_color()
+
+
+def output_file(terminal: Any) -> Any:
+    """The file behind the terminal reporter. Text written to it does not count for the width of the line."""
+    return terminal._tw._file
+
+
+def has_unfinished_line(terminal: Any) -> bool:
+    """Whether the terminal reporter has written text since its last line break."""
+    return bool(terminal._tw.width_of_current_line)
