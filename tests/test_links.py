@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from pyredis_cluster.finders.options import OPTIONS, FrontEnd
+
 ROOT = Path(__file__).resolve().parent.parent
 MANUAL = sorted(ROOT.glob("docs/**/*.md"))
 PAGES = [*sorted(ROOT.glob("*.md")), *MANUAL, *sorted(ROOT.glob("tests/*/README.md"))]
@@ -75,7 +77,8 @@ def sources() -> list[str]:
 
 @cache
 def known_words() -> set[str]:
-    return known_paths().union(*(re.findall(r"\w+", source) for source in sources()))
+    ini_names = {option.key_in(FrontEnd.PYTEST) for option in OPTIONS if option.ini_help}
+    return known_paths().union(ini_names, *(re.findall(r"\w+", source) for source in sources()))
 
 
 @cache
