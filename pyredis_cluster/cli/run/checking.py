@@ -20,11 +20,11 @@ async def run_checked(
     new_checker: Callable[[Locate], Checker], baseline: Baseline, json_path: Path | None, suite: Suite
 ) -> int:
     """Run the command, and print the report. Returns its exit code, or 1 if only the check fails."""
-    with with_callers(suite) as (asking, locate):
+    with with_callers(suite) as (asking_suite, locate):
         checker = new_checker(locate)
         fleet = cast("LocalFleet", suite.nodes.fleet)
         fleet.set_interceptors((checker,))
-        exit_code = await run_once(asking)
+        exit_code = await run_once(asking_suite)
         fleet.set_interceptors(())
     report = checker.report().beside(baseline)
     complain("\n".join([f"\n{checker.title}\n\n{report}", *baseline.problems]))
@@ -33,4 +33,6 @@ async def run_checked(
     if baseline.updates and report.requests:
         complain(baseline.save(report.entries))
         return exit_code
-    return exit_code or int(report.has_failed)
+    if exit_code == 0 and report.has_failed:
+        return 1
+    return exit_code

@@ -45,7 +45,7 @@ class Command:
             for process, is_leader in self._processes.items():
                 if is_leader:
                     _signal_group(process, number)
-                elif not (name in _OF_KEYS and _is_in_foreground()):
+                elif not _is_sent_by_terminal(name):
                     process.send_signal(number)
 
         handle_ending_signals(received, _PASSED_ON)
@@ -58,28 +58,42 @@ class Command:
         and the processes that it starts end with it, except on Windows.
         """
         name, *arguments = self.words
-        # Windows itself finds only `.exe` files, but programs such as npm and mvn are `.cmd` files.
-        path = shutil.which(name, path=environment.get("PATH")) if sys.platform == "win32" else None
-        streams["start_new_session"] = apart = apart and sys.platform != "win32"
+        words = [_executable(name, environment), *arguments]
+        is_leader = apart and sys.platform != "win32"
         try:
-            process = subprocess.Popen([path or name, *arguments], env=environment, **streams)  # noqa: ASYNC220
+            process = subprocess.Popen(words, env=environment, start_new_session=is_leader, **streams)  # noqa: ASYNC220
         except OSError as error:
             complain(f"Cannot run {name}: {error.strerror}")
             return NOT_FOUND if isinstance(error, FileNotFoundError) else NOT_EXECUTABLE
-        self._processes[process] = apart
+        self._processes[process] = is_leader
         with ThreadPoolExecutor(1) as thread:  # The loop's own threads are too few for many processes.
             try:
                 return await asyncio.wrap_future(thread.submit(process.wait))
             finally:
                 process.kill()  # It still runs only if this call was cancelled.
-                if self._processes.pop(process):
+                del self._processes[process]
+                if is_leader:
                     _signal_group(process, signal.SIGKILL)
+
+
+def _executable(name: str, environment: Mapping[str, str]) -> str:
+    """The program to start. Windows itself finds only `.exe` files, but npm and mvn are `.cmd` files."""
+    if sys.platform == "win32":
+        path = shutil.which(name, path=environment.get("PATH"))
+        if path is not None:
+            return path
+    return name
 
 
 def _signal_group(leader: subprocess.Popen[bytes], number: int) -> None:
     if sys.platform != "win32":
         with contextlib.suppress(ProcessLookupError, PermissionError):  # All of its processes have ended.
             os.killpg(leader.pid, number)
+
+
+def _is_sent_by_terminal(signal_name: str) -> bool:
+    """Whether the command gets this signal from the terminal, so that passing it on would double it."""
+    return signal_name in _OF_KEYS and _is_in_foreground()
 
 
 def _is_in_foreground() -> bool:

@@ -17,29 +17,36 @@ from pyredis_cluster.finders.strict import Campaign
 
 
 async def run_with_faults(runner: Runner, choice: Choice, json_path: Path | None, suite: Suite) -> int:
-    """Run the command undisturbed, and then with each fault. Returns the exit code. Raises UpError."""
+    """Run the command normally, and then with each fault. Returns the exit code. Raises UpError."""
     _write(json_path, "")  # A wrong path fails now, and no earlier report stays.
-    first, exit_code = await runner.injecting(suite, None, run_once)
+    normal_run, exit_code = await runner.injecting(suite, None, run_once)
     if exit_code:
         complain("The command fails without a fault, so no faults were tried.")
         return exit_code
-    campaign = Campaign(choice, first)
+    campaign = Campaign(choice, normal_run)
 
-    async def work(own: Suite, advance: Callable[[], object]) -> None:
-        await campaign.work(partial(runner.quietly, own), advance)
+    async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
+        await campaign.work(partial(runner.quietly, job_suite), advance)
 
-    replay = "the same command line with --fault-at {}".format
     try:
         await runner.in_jobs(suite, len(campaign.plan), work)
     except InterruptedRunError:
-        pass
+        pass  # The findings so far are reported below.
     except Exception:
         if campaign.reported_runs:
-            complain("\n" + campaign.report(replay))
+            complain("\n" + campaign.report(_replay_text))
         raise
-    complain("\n" + campaign.report(replay, campaign.notes(for_run=True)))
+    complain("\n" + campaign.report(_replay_text, campaign.notes(for_run=True)))
     _write(json_path, json.dumps(campaign.as_json(), indent=2) + "\n")
-    return -suite.command.interrupted_by or int(bool(campaign.reported_runs) or campaign.has_tried_nothing)
+    if suite.command.interrupted_by:
+        return -suite.command.interrupted_by
+    if campaign.reported_runs or campaign.has_tried_nothing:
+        return 1
+    return 0
+
+
+def _replay_text(point: Point) -> str:
+    return f"the same command line with --fault-at {point}"
 
 
 def _write(path: Path | None, text: str) -> None:
@@ -55,4 +62,6 @@ async def replay(runner: Runner, point: Point, suite: Suite) -> int:
     run, exit_code = await runner.injecting(suite, point, run_once)
     outcome = f"The command {'fails' if exit_code else 'passes'} {condition_of(run)}"
     complain("\n  ".join([outcome, *map(listener_text, run.injection.listeners)]))
-    return exit_code or int(run.hit is None)
+    if exit_code == 0 and run.hit is None:
+        return 1
+    return exit_code

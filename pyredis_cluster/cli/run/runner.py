@@ -99,21 +99,13 @@ class Runner:
         run, exit_code = await self.injecting(suite, spec.point, output.run, is_follow_up=spec.is_follow_up)
         if suite.command.interrupted_by:
             raise InterruptedRunError
-        lines = output.lines[-_OUTPUT_LINES:] if usual is None else output.unlike(usual)
         if output.is_late:
-            text = "\n".join([*lines, f"(ended after {spec.limit_s:.3g} s)"])
+            text = "\n".join([*output.excerpt(usual), f"(ended after {spec.limit_s:.3g} s)"])
             return replace(run, failure=Failure(Verdict.NO_END, text))
-        if exit_code:
-            uncaught = _TIMESTAMP.sub("", last_error(output.lines)).rstrip()
-            unusual = [line for line in output.lines if without_varying(line).strip() not in (usual or ())]
-            codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
-            named = uncaught or _TIMESTAMP.sub("", last_exception(unusual, codes)).rstrip()
-            if named and (usual is not None or named not in lines):  # A report may cut out the middle.
-                lines = [*(line for line in lines if line != named), named]
-            text = "\n".join([*lines, f"(exit code {exit_code})"])
-            failure = Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
-            return replace(run, failure=failure, is_allowed=exit_code in self.allowed_codes)
-        return run
+        if exit_code == 0:
+            return run
+        failure = _failure_of(run, output, exit_code, usual)
+        return replace(run, failure=failure, is_allowed=exit_code in self.allowed_codes)
 
     async def in_jobs(
         self, suite: Suite, count: int, work: Callable[[Suite, Callable[[], object]], Awaitable[None]]
@@ -121,13 +113,38 @@ class Runner:
         """Await `work` for each job, with its own nodes and a function that counts one of `count` points."""
         async with copies_of(suite, min(self.jobs, count) - 1) as copies:
             with _progress(count) as advance:
-                tasks = [asyncio.ensure_future(work(each, advance)) for each in (suite, *copies)]
+                tasks = [asyncio.ensure_future(work(job_suite, advance)) for job_suite in (suite, *copies)]
                 try:
                     await asyncio.gather(*tasks)
                 finally:
                     for task in tasks:
                         task.cancel()
                     await asyncio.wait(tasks)
+
+
+def _failure_of(run: Run, output: Output, exit_code: int, usual: Collection[str] | None) -> Failure:
+    """The failure of a command that has exited with an error: some of its output, and the exit code."""
+    uncaught = _without_timestamps(last_error(output.lines))
+    error_line = uncaught
+    if not error_line:
+        error_line = _logged_error(run, output, usual)
+    lines = output.excerpt(usual)
+    # The search's report may cut out the middle of the text, so its error must come last.
+    is_search = usual is not None
+    if error_line and (is_search or error_line not in lines):
+        lines = [line for line in lines if line != error_line]
+        lines.append(error_line)
+    text = "\n".join([*lines, f"(exit code {exit_code})"])
+    return Failure(Verdict.EXIT_CODE, text, classes=classes_in(uncaught), last_error=uncaught)
+
+
+def _logged_error(run: Run, output: Output, usual: Collection[str] | None) -> str:
+    """The last unusual line that names an exception or one of the run's error replies; empty if none does."""
+    lines = output.lines
+    if usual is not None:
+        lines = [line for line in lines if _steady_part(line) not in usual]
+    codes = {sent.reply.code for sent in run.requests if isinstance(sent.reply, ErrorReply)}
+    return _without_timestamps(last_exception(lines, codes))
 
 
 @contextlib.contextmanager
@@ -158,8 +175,10 @@ class Output:
                 async with asyncio.timeout(self._limit_s):
                     exit_code = await suite.command.run(suite.environment, apart=True, **streams)
             except TimeoutError:
-                self.is_late, exit_code = True, 1
-            file.seek(max(0, file.seek(0, os.SEEK_END) - _OUTPUT_BYTES))
+                self.is_late = True
+                exit_code = 1
+            size = file.seek(0, os.SEEK_END)
+            file.seek(max(0, size - _OUTPUT_BYTES))
             text = printable(file.read().decode("utf-8", "replace"))
         self.lines = [line[:_LINE_CHARACTERS] for line in text.strip().splitlines()]
         return exit_code
@@ -167,15 +186,32 @@ class Output:
     @property
     def steady_lines(self) -> set[str]:
         """The lines without times and other parts that vary, as `usual` lines for other runs."""
-        return {without_varying(line).strip() for line in self.lines}
+        return {_steady_part(line) for line in self.lines}
+
+    def excerpt(self, usual: Collection[str] | None) -> list[str]:
+        """The lines for a report: the last ones, or those that differ from the `usual` lines if given."""
+        if usual is None:
+            return self.lines[-_OUTPUT_LINES:]
+        return self.unlike(usual)
 
     def unlike(self, usual: Collection[str]) -> list[str]:
         """The lines that differ from the `usual` ones and from each other, without their timestamps."""
         different: dict[str, str] = {}
         for line in self.lines:
-            steady = without_varying(line).strip()
+            steady = _steady_part(line)
             if steady not in usual and any(map(str.isalpha, steady)):
-                different.setdefault(steady, _TIMESTAMP.sub("", line).rstrip())
+                different.setdefault(steady, _without_timestamps(line))
         lines = list(different.values())
-        del lines[_OUTPUT_LINES // 2 : -_OUTPUT_LINES // 2]  # A traceback names its error first or last.
-        return lines
+        if len(lines) <= _OUTPUT_LINES:
+            return lines
+        half = _OUTPUT_LINES // 2
+        return [*lines[:half], *lines[-half:]]  # A traceback names its error first or last.
+
+
+def _steady_part(line: str) -> str:
+    """The line without the parts that vary from run to run, such as times."""
+    return without_varying(line).strip()
+
+
+def _without_timestamps(line: str) -> str:
+    return _TIMESTAMP.sub("", line).rstrip()

@@ -19,6 +19,8 @@ from pyredis_cluster.finders.search import Request, Search
 
 _LEAST_LIMIT_S: Final = 570.0
 """With the start and the end of the nodes, that is ten minutes."""
+_LIMIT_IN_RUNS: Final = 50
+"""The time limit for a slow command, as a multiple of its normal run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,28 +33,48 @@ class BugSearch:
     is_verbose: bool
 
     async def run(self, suite: Suite) -> int:
-        """Run the command undisturbed, and search. Returns the exit code. Raises UpError."""
+        """Run the command normally, and search. Returns the exit code. Raises UpError."""
         if self.json_path is not None:
             self.json_path.write_bytes(b"")  # A wrong path fails now, and no earlier report stays.
         output = Output(None)
-        with with_callers(suite) as (asking, locate):
-            first, exit_code = await self.runner.injecting(asking, None, output.run, locate)
+        with with_callers(suite) as (asking_suite, locate):
+            normal_run, exit_code = await self.runner.injecting(asking_suite, None, output.run, locate)
         if exit_code:
             complain(
                 "\n".join([*output.lines, "The command fails without a fault, so no faults were tried."])
             )
             return exit_code
-        test, usual = Test("", first), output.steady_lines
-        limit_s = math.inf if self.request.has_budget else max(_LEAST_LIMIT_S, 50 * test.run.duration_s)
-        search = Search(
-            [test],
-            self.request,
-            TimeBudget(self.request.choice, self.request.stretched(limit_s)),
-            traces=False,
+        time_budget = self._time_budget(normal_run.duration_s)
+        search = Search([Test("", normal_run)], self.request, time_budget, traces=False)
+        await self._work_through(search, suite, output.steady_lines)
+        report = Report(
+            search.results,
+            _replay,
+            for_run=True,
+            strict_option=self.request.strict_option,
+            is_verbose=self.is_verbose,
         )
+        report.save(self.json_path, self.request.baseline)
+        complain(f"\n{report}")
+        if suite.command.interrupted_by:
+            return -suite.command.interrupted_by
+        return 1 if report.failures else 0
 
-        async def work(own: Suite, advance: Callable[[], object]) -> None:
-            await search.work(lambda spec: self.runner.quietly(own, spec, usual), advance)
+    def _time_budget(self, normal_run_s: float) -> TimeBudget:
+        """The time for the search. A fault budget lifts the limit."""
+        if self.request.has_budget:
+            return TimeBudget(self.request.choice, math.inf)
+        limit_s = max(_LEAST_LIMIT_S, _LIMIT_IN_RUNS * normal_run_s)
+        return TimeBudget(self.request.choice, self.request.stretched(limit_s))
+
+    async def _work_through(self, search: Search, suite: Suite, usual: set[str]) -> None:
+        """Make the search's runs. `usual` has the lines of the normal run's output.
+
+        After a signal or an internal error, the results so far are kept.
+        """
+
+        async def work(job_suite: Suite, advance: Callable[[], object]) -> None:
+            await search.work(lambda spec: self.runner.quietly(job_suite, spec, usual), advance)
 
         try:
             await search.complete_plan(lambda spec: self.runner.quietly(suite, spec, usual))
@@ -63,19 +85,10 @@ class BugSearch:
             if not search.results.tried:  # There is nothing to report, as when further nodes do not start.
                 raise
             search.results.abort(error)
-        report = Report(
-            search.results,
-            _replay,
-            for_run=True,
-            strict_option=self.request.strict_option,
-            is_verbose=self.is_verbose,
-        )
-        report.save(self.json_path, self.request.baseline)
-        complain(f"\n{report}")
-        return -suite.command.interrupted_by or int(bool(report.failures))
 
 
 def _replay(matched: MatchedRun) -> str:
+    """Say how to replay a run. If the command itself fails in it, the replay needs no search."""
     if matched.shows_in_test:
         return f"the same command line with --fault-at {matched.point} instead of --find-bugs"
     return f"the same command line with --fault-at {matched.point}"

@@ -41,7 +41,7 @@ class Suite:
 
 @contextlib.contextmanager
 def with_callers(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
-    """A context with a suite in which pytest tells who sends a request, and the function that asks it."""
+    """Yield a suite whose variables let pytest reveal call sites, and the function that asks it for one."""
     from pyredis_cluster.finders.remote_callers import RemoteCallers
 
     with contextlib.closing(RemoteCallers()) as callers:
@@ -53,12 +53,14 @@ async def copies_of(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
     """A context with the same command on `count` further sets of nodes, on free ports. Raises UpError."""
     from pyredis_cluster.cli.up.local import LocalFleet
 
-    first, copies = suite.nodes, []
+    first = suite.nodes
+    copies = []
     async with contextlib.AsyncExitStack() as running:
         for _ in range(count):
             reserved = first_free(first.options.shape, at_random=True)
             running.callback(reserved.close)
-            options = replace(first.options, shape=replace(first.options.shape, port=min(reserved.ports)))
+            shape = replace(first.options.shape, port=min(reserved.ports))
+            options = replace(first.options, shape=shape)
             fleet = LocalFleet(asyncio.get_running_loop(), options, plan(options, first.directory))
             nodes = replace(first, fleet=fleet, options=options)
             await nodes.start()
@@ -68,14 +70,14 @@ async def copies_of(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
 
 
 async def run_once(suite: Suite) -> int:
-    """Run the command, and print the story of the nodes if it fails. Returns its exit code."""
+    """Run the command, and print the timeline of the nodes if it fails. Returns its exit code."""
     # The timeline is emptied at each reset, but the test that failed may have been an earlier one.
     events: deque[Event] = deque(maxlen=_EVENTS_SHOWN)
     suite.nodes.fleet.timeline.listeners.append(events.append)
     exit_code = await suite.command.run(suite.environment)
     if exit_code and events and not suite.command.interrupted_by:
-        which = "The last events" if len(events) == _EVENTS_SHOWN else "The events"
-        complain("\n".join([f"\n{which} on the nodes:", *map(str, events)]))
+        heading = "The last events" if len(events) == _EVENTS_SHOWN else "The events"
+        complain("\n".join([f"\n{heading} on the nodes:", *map(str, events)]))
     return exit_code
 
 
@@ -83,9 +85,9 @@ def run_suite(
     wanted: Wanted,
     words: Sequence[str],
     templates: Mapping[str, str],
-    use: Callable[[Suite], Awaitable[int]] = run_once,
+    tool: Callable[[Suite], Awaitable[int]] = run_once,
 ) -> int:
-    """Start the nodes, await `use` in their event loop, and end them. Returns the exit code of `use`.
+    """Start the nodes, await `tool` in their event loop, and end them. Returns the exit code of `tool`.
 
     `words` is the command, and `templates` are those of further variables. If the exit code is -N, this
     process ends by signal N.
@@ -102,7 +104,7 @@ def run_suite(
                 raise UpError(f"{not_ready(nodes.options, nodes.fleet.problems)}\nRepair it under `up`.")
             for note in nodes.load_notes:
                 complain(note)
-            return await use(Suite(command, nodes, templates))
+            return await tool(Suite(command, nodes, templates))
         finally:
             await nodes.end()
 
