@@ -19,7 +19,8 @@ class _WithQuickSleep:
     """Stands for the module `time` or `asyncio` in a cluster client, which has retry loops of its own."""
 
     def __init__(self, module: Any, quick: Callable[[float], object]) -> None:
-        self._module, self._quick = module, quick
+        self._module = module
+        self._quick = quick
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._module, name)
@@ -37,7 +38,9 @@ def without_backoff(injector: Injector) -> Iterator[None]:
     process_id = os.getpid()
 
     def pauses(seconds: float) -> Iterator[float]:
-        return injector.pauses_for(seconds) if os.getpid() == process_id else iter([seconds])
+        if os.getpid() != process_id:  # A forked child has only a copy of the injector.
+            return iter([seconds])
+        return injector.pauses_for(seconds)
 
     def sleep(seconds: float) -> None:
         for pause_s in pauses(seconds):
@@ -49,12 +52,22 @@ def without_backoff(injector: Injector) -> Iterator[None]:
 
     with pytest.MonkeyPatch.context() as patches:
         for library in ("redis", "valkey"):
-            for package, usual, quick in (
-                (library, time, sleep),
-                (f"{library}.asyncio", asyncio, sleep_in_task),
-            ):
-                if getattr(module := sys.modules.get(f"{package}.retry"), "sleep", None) is usual.sleep:
-                    patches.setattr(module, "sleep", quick)
-                if getattr(module := sys.modules.get(f"{package}.cluster"), usual.__name__, None) is usual:
-                    patches.setattr(module, usual.__name__, _WithQuickSleep(usual, quick))
+            _replace_sleep(patches, library, time, sleep)
+            _replace_sleep(patches, f"{library}.asyncio", asyncio, sleep_in_task)
         yield
+
+
+def _replace_sleep(
+    patches: pytest.MonkeyPatch, package: str, sleep_module: Any, quick_sleep: Callable[[float], object]
+) -> None:
+    """Let the retry loops of a client `package` call `quick_sleep` instead of `sleep_module.sleep`.
+
+    A module is left alone if it has not been imported, or if the test has patched that name itself.
+    """
+    retry = sys.modules.get(f"{package}.retry")
+    if getattr(retry, "sleep", None) is sleep_module.sleep:
+        patches.setattr(retry, "sleep", quick_sleep)
+    module_name = sleep_module.__name__
+    cluster = sys.modules.get(f"{package}.cluster")
+    if getattr(cluster, module_name, None) is sleep_module:
+        patches.setattr(cluster, module_name, _WithQuickSleep(sleep_module, quick_sleep))

@@ -97,21 +97,24 @@ class CheckHooks:
             return
         if session.config.option.collectonly:
             return
-        report = self._report = self._checker.report().beside(self._baseline)
-        self._notes += [] if report.requests else fakeredis_hint(session.config)
-        updates = self._baseline.updates and report.requests
-        if report.has_failed and not updates:
-            session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
+        report = self._checker.report().beside(self._baseline)
+        self._report = report
+        if not report.requests:
+            self._notes += fakeredis_hint(session.config)
+        # An update accepts all findings, but a run that has checked nothing still fails.
+        updates_baseline = self._baseline.updates and report.requests > 0
+        if report.has_failed and not updates_baseline:
+            _fail_session(session, pytest.ExitCode.TESTS_FAILED)
             self._failures = Failures("redis-check", report.failures())
             self._failures.add_to_junit(session.config)
         try:
             if self._json_path is not None:
                 report.write_json(self._json_path)
-            if updates:
+            if updates_baseline:
                 self._notes.append(self._baseline.save(report.entries))
         except OSError as error:
             self._notes.append(f"A file was not written: {error}")
-            session.exitstatus = session.exitstatus or pytest.ExitCode.USAGE_ERROR
+            _fail_session(session, pytest.ExitCode.USAGE_ERROR)
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         """Show the report."""
@@ -140,4 +143,16 @@ def _checker_of(config: pytest.Config, values: OptionValues) -> Checker:
 
 def _allowed_in(item: pytest.Item) -> AllowList:
     """The cases that the markers of a test accept. Raises ValueError."""
-    return AllowList(entry for marker in item.iter_markers(ALLOW) for entry in marker.args or ["*"])
+    entries: list[str] = []
+    for marker in item.iter_markers(ALLOW):
+        if marker.args:
+            entries.extend(marker.args)
+        else:
+            entries.append("*")  # A marker without arguments allows everything.
+    return AllowList(entries)
+
+
+def _fail_session(session: pytest.Session, exit_code: pytest.ExitCode) -> None:
+    """Set pytest's exit code, unless the run has already failed."""
+    if session.exitstatus == pytest.ExitCode.OK:
+        session.exitstatus = exit_code

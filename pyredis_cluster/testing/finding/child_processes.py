@@ -30,43 +30,58 @@ class ChildProcesses:
     newest: ClassVar[ChildProcesses | None] = None
 
     def __init__(self) -> None:
-        self._roll = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115
-        self._identity = os.fstat(self._roll.fileno())
-        self._older_threads = {each.ident for each in threading.enumerate()} - {threading.get_ident()}
-        self._older = _own_children()
+        self._id_file = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115
+        self._identity = os.fstat(self._id_file.fileno())
+        self._older_threads = {thread.ident for thread in threading.enumerate()} - {threading.get_ident()}
+        self._older_children = _own_children()
 
     @classmethod
     def enrol(cls) -> None:
-        """Note this process, which has just been forked."""
-        self, cls.newest = cls.newest, None
-        if self is None or threading.get_ident() in self._older_threads:
-            return
-        with contextlib.suppress(OSError):
-            # A daemon closes all files, and may have opened another one with this number.
-            if os.path.samestat(self._identity, os.fstat(self._roll.fileno())):
-                self._lock(os.getpid())
-                self._roll.write(b"%d " % os.getpid())
-                cls.newest, self._older_threads = self, set()
+        """Register this process, which has just been forked, if it belongs to the current run."""
+        children = cls.newest
+        if children is not None and not children.add_this_process():
+            cls.newest = None  # Its own children do not belong to the run either.
 
-    def _lock(self, process_id: int) -> bool:
+    def add_this_process(self) -> bool:
+        """Write this process's id to the file, unless an older thread forked it. Returns whether it did."""
+        if threading.get_ident() in self._older_threads:
+            return False
+        try:
+            # A daemon closes all files, and may have opened another one with this number.
+            if not os.path.samestat(self._identity, os.fstat(self._id_file.fileno())):
+                return False
+            self._try_lock(os.getpid())
+            self._id_file.write(b"%d " % os.getpid())
+        except OSError:
+            return False
+        self._older_threads = set()  # They do not exist in this process.
+        return True
+
+    def _try_lock(self, process_id: int) -> bool:
+        """Lock the file's byte for a process id. Returns False if that process is alive and holds it."""
         import fcntl
 
         try:
-            fcntl.lockf(self._roll, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, process_id)
+            fcntl.lockf(self._id_file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, process_id)
         except (BlockingIOError, PermissionError):
             return False
         return True
 
     def living(self) -> set[int]:
         """The ids of the processes, except the workers of pools."""
-        self._roll.seek(0)
-        forked = {each for each in map(int, self._roll.read().split()) if not self._lock(each)}
-        return (forked | (_own_children() - self._older)) - _pool_workers()
+        self._id_file.seek(0)
+        registered = map(int, self._id_file.read().split())
+        forked = {process_id for process_id in registered if not self._try_lock(process_id)}
+        new_children = _own_children() - self._older_children
+        return (forked | new_children) - _pool_workers()
 
     def kill(self, only: set[int] | None = None) -> None:
         """Kill the processes, or those among `only`, with their descendants. Then `close`."""
         for _ in range(_MOST_ROUNDS):
-            if not (living := self.living() if only is None else self.living() & only):
+            living = self.living()
+            if only is not None:
+                living &= only
+            if not living:
                 break
             for process_id in living:
                 _kill_tree(process_id)
@@ -74,23 +89,31 @@ class ChildProcesses:
 
     def close(self) -> None:
         """Forget the processes."""
-        self._roll.close()
+        self._id_file.close()
 
 
 class ChildProcessHooks:
     """The part of a plugin that watches the processes of runs with faults."""
 
     _process_id: int | None = None
+    """The id of pytest's process during a watched run; None between runs."""
 
     @contextlib.contextmanager
-    def ending_processes(self, config: pytest.Config, has_failed: Callable[[], object]) -> Iterator[None]:
-        """A context for one run. If it passes, later tests may need its processes, which end with pytest."""
-        outer, ChildProcesses.newest, self._process_id = ChildProcesses.newest, ChildProcesses(), os.getpid()
+    def ending_processes(self, config: pytest.Config, has_failed: Callable[[], bool]) -> Iterator[None]:
+        """A context for one run, which kills the run's child processes if it fails.
+
+        If the run passes, later tests may need its processes, so they are killed when pytest exits.
+        """
+        outer = ChildProcesses.newest
+        ChildProcesses.newest = ChildProcesses()
+        self._process_id = os.getpid()
         try:
             yield
         finally:
             self.exit_if_forked(sys.exception())
-            children, ChildProcesses.newest, self._process_id = ChildProcesses.newest, outer, None
+            children = ChildProcesses.newest
+            ChildProcesses.newest = outer
+            self._process_id = None
             if has_failed():
                 children.kill()
             elif living := children.living():
@@ -101,20 +124,33 @@ class ChildProcessHooks:
     def exit_if_forked(self, error: BaseException | None) -> None:
         """End a child that a fault has thrown out of the test. It would go on as a second pytest."""
         if self._process_id not in (None, os.getpid()):
-            if isinstance(error, SystemExit) and isinstance(code := error.code or 0, int):
-                os._exit(code)
-            os._exit(int(error is not None))
+            os._exit(_exit_code_for(error))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any, None]:
         """Spare the processes of fixtures that outlive the run. pytest sets these up first."""
         yield
-        if fixturedef.scope != "function" and self._process_id and (spared := ChildProcesses.newest):
+        if fixturedef.scope == "function" or self._process_id is None:
+            return
+        spared = ChildProcesses.newest
+        if spared is not None:
             ChildProcesses.newest = ChildProcesses()
             spared.close()
 
 
+def _exit_code_for(error: BaseException | None) -> int:
+    """The exit code of a Python program that ends with this exception, or with none."""
+    if error is None:
+        return 0
+    if not isinstance(error, SystemExit):
+        return 1
+    if not error.code:
+        return 0
+    return error.code if isinstance(error.code, int) else 1
+
+
 def _children(process_id: int, thread: int | str = "*") -> set[int]:
+    """The ids of the children that one or all threads of a process have started. Empty without /proc."""
     found: set[int] = set()
     with contextlib.suppress(OSError):
         for path in Path(f"/proc/{process_id}/task").glob(f"{thread}/children"):
@@ -123,20 +159,21 @@ def _children(process_id: int, thread: int | str = "*") -> set[int]:
 
 
 def _pool_workers() -> set[int | None]:
-    """Pools start workers on demand, and break or hang if one is killed. Python ends them at its exit."""
+    """The ids of the workers of process pools. A pool would break or hang if one of them were killed."""
     executors = list(getattr(sys.modules.get("concurrent.futures.process"), "_threads_wakeups", ()))
-    workers = {each.pid for each in multiprocessing.active_children() if "PoolWorker-" in each.name}
-    return workers.union(*(each.processes for each in executors))
+    workers = {child.pid for child in multiprocessing.active_children() if "PoolWorker-" in child.name}
+    return workers.union(*(executor.processes for executor in executors))
 
 
 def _own_children() -> set[int]:
-    started = {each.pid for each in multiprocessing.active_children() if each.pid}
+    """The ids of the children of `multiprocessing`, and of any others that this thread has started."""
+    started = {child.pid for child in multiprocessing.active_children() if child.pid}
     return started | _children(os.getpid(), threading.get_native_id())
 
 
 def _kill_tree(process_id: int) -> None:
     children = _children(process_id)
-    known = {each.pid: each for each in multiprocessing.active_children()}
+    known = {child.pid: child for child in multiprocessing.active_children()}
     with contextlib.suppress(OSError):  # It has ended, or is the child of another process.
         if process := known.get(process_id):
             process.kill()

@@ -68,19 +68,23 @@ class PairTracer(Tracer):
 
     def __init__(self, pair: Sequence[Call], caches: Caches, guard: Guard, *, keeps_stack: bool) -> None:
         super().__init__()
-        self._pair, self._caches, self._keeps_stack = pair, caches, keeps_stack
+        self._pair = pair
+        self._later_call = pair[0]
+        self._caches = caches
+        self._keeps_stack = keeps_stack
         self._blocks_loop = any(call.blocks_loop for call in pair)
         self._guard = guard
         self._packages = _packages_of(pair)
         self._test_frames: dict[Span, FrameType] = {}
         """The running functions of test files, in any thread or task."""
         self._surroundings: Surroundings | None = None
-        """Those at the end of the earlier call."""
+        """The test's patches, settings and contexts at the end of the earlier call."""
         self._apply_thread_settings: Callable[[], None] = lambda: None
         self._starts: dict[Call, _Start] = {}
         self._cleanup = contextlib.ExitStack()
         """Undoes the search at the latest when the test ends, since the time limit may abandon its task."""
         self._due: list[tuple[asyncio.AbstractEventLoop, contextvars.Context]] = []
+        """The loop and context for an asynchronous search, until the next request starts it."""
         self._searching: Future[None] | None = None
         self.obstacle: Obstacle | None = DIFFERING
         self._races: dict[object, Race] = {}
@@ -100,6 +104,7 @@ class PairTracer(Tracer):
             yield
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
+        """The trace function. A decorated call of the pair begins at its decorator's frame."""
         if self.is_on and is_decorator(frame) and (call := self._call_within(frame)):
             self._begin(call, frame)
         return super()._on_call(frame, event, argument)
@@ -119,10 +124,13 @@ class PairTracer(Tracer):
         return None
 
     def watch(self, span: Span, frame: FrameType) -> Any:
+        """Note the start of a function, which may be a call of the pair. Returns its trace function."""
         call = self._call_of(span)
         if call is not None and call not in self._starts:
             if frame.f_back is not None and is_decorator(frame.f_back):
-                self.is_on, self.obstacle = False, _DECORATED
+                # `_on_call` has missed the decorator, so a repetition would bypass it.
+                self.is_on = False
+                self.obstacle = _DECORATED
             else:
                 self._begin(call, frame)
         if not self.is_on:
@@ -132,18 +140,21 @@ class PairTracer(Tracer):
         return super().watch(span, frame)
 
     def note_end(self, span: Span, frame: FrameType) -> None:
+        """Note the end of a function. If it is a call of the pair, record the test's surroundings."""
         self._test_frames.pop(span, None)
         if (call := self._call_of(span)) is not None:
             arguments = arguments_of(self._starts[call].invocation)
             self._surroundings = Surroundings(self._frames_around(frame), arguments)
 
     def _call_of(self, span: Span) -> Call | None:
+        """The call of the pair that this running function is, if any."""
         identity = span.place, span.facts["occurrence"]
         return next((call for call in self._pair if (call.place, call.occurrence) == identity), None)
 
     def _frames_around(self, frame: FrameType) -> list[FrameType]:
+        """The frames of test code that have led to this frame, or that run in other threads and tasks."""
         callers = frames_from(frame.f_back)
-        in_tests = [each for each in callers if PROJECT.file_of(each).role in (Role.TEST, Role.HELPER)]
+        in_tests = [caller for caller in callers if PROJECT.file_of(caller).role in (Role.TEST, Role.HELPER)]
         return [*in_tests, *self._test_frames.values()]
 
     def _begin(self, call: Call, frame: FrameType) -> None:
@@ -151,7 +162,7 @@ class PairTracer(Tracer):
         invocation = with_own_clients(invocation_of(frame), blocks_loop=self._blocks_loop)
         restore = self._cleanup.enter_context(saved_data())
         self._starts[call] = _Start(invocation, rewinder_of([invocation], self._packages), restore)
-        if not all(each in self._starts for each in self._pair):
+        if any(paired not in self._starts for paired in self._pair):
             return
         self.is_on = False
         self.obstacle = self._obstacle_at(frame)
@@ -159,7 +170,7 @@ class PairTracer(Tracer):
             return
         self.obstacle = NOT_SERIAL  # unless the search gets to its end
         self._apply_thread_settings = thread_settings()
-        if self._blocks_loop or not self._pair[0].is_async:
+        if self._blocks_loop or not self._later_call.is_async:
             sys.settrace(None)
             # Within a trace function, Python would not call the guard's profile function.
             sys.call_tracing(at_once, (self._search(in_tasks=False),))
@@ -169,23 +180,32 @@ class PairTracer(Tracer):
 
     def _obstacle_at(self, frame: FrameType) -> Obstacle | None:
         """Why the pair must not run at the place of this frame; None if it may."""
-        is_moved = len(self._starts) > 1
-        if is_moved and not (
-            self._surroundings and self._surroundings.are_unchanged(self._frames_around(frame))
-        ):
+        is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself at its own place.
+        if is_moved and not self._has_same_surroundings(frame):
             return OTHER_SURROUNDINGS
         return self._guard.network.unwatched_connection()
 
+    def _has_same_surroundings(self, frame: FrameType) -> bool:
+        """Whether the earlier call has ended, and the test has changed no patch, setting or context since."""
+        if self._surroundings is None:
+            return False
+        return self._surroundings.are_unchanged(self._frames_around(frame))
+
     def wait(self) -> None:
+        """Hold a blocking request until the search is over, unless that would block an event loop."""
         if current_loop() is None and (searching := self._search_to_wait_for()):
             searching.result()
 
     async def wait_in_task(self) -> None:
+        """Hold an asynchronous request until the search is over."""
         if searching := self._search_to_wait_for():
             await asyncio.wrap_future(searching)
 
     def _search_to_wait_for(self) -> Future[None] | None:
-        """The test's call waits. Behind a socket, it is known only by being the first to send."""
+        """Start the search if it is due. Returns its future if the sender of this request must wait.
+
+        Only the test's own call waits. Behind a socket, it is known only by being the first to send.
+        """
         if self._due:
             loop, context = self._due.pop()
             self._searching = context.run(asyncio.run_coroutine_threadsafe, self._search(in_tasks=True), loop)
@@ -193,6 +213,7 @@ class PairTracer(Tracer):
         return self._searching if GATE.get() is self else None
 
     def _call(self, call: Call) -> Any:
+        """Repeat a call with its recorded arguments. Returns its result, which may be an awaitable."""
         invocation = with_own_clients(self._starts[call].invocation, blocks_loop=self._blocks_loop)
         self._apply_thread_settings()
         if not (call.is_async and self._blocks_loop):
@@ -201,11 +222,14 @@ class PairTracer(Tracer):
             return thread.submit(contextvars.copy_context().run, lambda: asyncio.run(invocation())).result()
 
     def _reset_to(self, call: Call) -> None:
+        """Restore the servers' data as it was before `call`, and the arguments of both calls."""
         self._starts[call].restore()
-        for each in (*self._pair, call):
-            self._starts[each].rewind()
+        for paired in self._pair:
+            self._starts[paired].rewind()
+        self._starts[call].rewind()  # Objects that both calls use must end up as this call found them.
 
     async def _search(self, *, in_tasks: bool) -> None:
+        """Search for races under the guard. Then restore the data and arguments, so the test can go on."""
         stage = Stage(
             [partial(self._call, call) for call in self._pair],
             _TIMEOUT_S,
@@ -216,7 +240,7 @@ class PairTracer(Tracer):
             invocations = [start.invocation for start in self._starts.values()]
             cleanup.callback(rewinder_of(invocations, self._packages))
             cleanup.callback(self._apply_thread_settings)
-            cleanup.callback(self._starts[self._pair[0]].restore)
+            cleanup.callback(self._starts[self._later_call].restore)
             cleanup.enter_context(gated(stage))
             cleanup.enter_context(EVERYWHERE.by(stage))
             cleanup.enter_context(self._guard.refusing())
@@ -227,7 +251,8 @@ class PairTracer(Tracer):
 
     async def _from_each_start(self, stage: Stage) -> Obstacle | None:
         """Search from the data before the later call, and from the data before the earlier one."""
-        obstacle, starts = None, list(dict.fromkeys(self._pair))
+        obstacle = None
+        starts = list(dict.fromkeys(self._pair))  # A call that is paired with itself has one start.
         invocations = [self._starts[call].invocation for call in self._pair]
         for start in starts:
             stage.reset = partial(self._reset_to, start)
@@ -239,11 +264,18 @@ class PairTracer(Tracer):
             except NotReachedError as error:
                 obstacle = error.obstacle
             after = shared_state(*invocations)
-            self._shares_state |= any(after.get(name, value) != value for name, value in before.items())
-            if self._keeps_stack and self._races and not self.stopped:
-                race = max(self._races.values(), key=lambda each: each.is_harmful)
-                self.stopped = (race, stop) if (stop := await _stop_in(stage, race.overlap)) else None
+            if any(after.get(name, value) != value for name, value in before.items()):
+                self._shares_state = True
+            if self._keeps_stack and self._races and self.stopped is None:
+                await self._keep_stack_of_worst_race(stage)
         return obstacle
+
+    async def _keep_stack_of_worst_race(self, stage: Stage) -> None:
+        """Set `stopped` for the debugger, preferring a harmful race."""
+        worst = max(self._races.values(), key=lambda race: race.is_harmful)
+        stop = await _stop_in(stage, worst.overlap)
+        if stop is not None:
+            self.stopped = (worst, stop)
 
 
 def _packages_of(calls: Sequence[Call]) -> set[str]:
@@ -254,8 +286,21 @@ def _packages_of(calls: Sequence[Call]) -> set[str]:
 
 async def _stop_in(stage: Stage, overlap: Overlap) -> BaseException | None:
     """Repeat a race, and end the paused call with an exception when it is about to go on."""
-    paused, calls = overlap.paused, overlap.runs[0].calls
-    turns = [(each.requests[0].number, at) for at in (0, 1) for each in calls[at].operations if each.requests]
-    plan = [at for _, at in sorted(turns)]
-    async with stage.played(plan, stop_at=plan.index(paused, plan.index(1 - paused))) as play:
+    paused = overlap.paused
+    other = 1 - paused
+    plan = _order_of_turns(overlap)
+    first_turn_of_other = plan.index(other)
+    resuming_turn = plan.index(paused, first_turn_of_other)
+    async with stage.played(plan, stop_at=resuming_turn) as play:
         return play.actors[paused].error
+
+
+def _order_of_turns(overlap: Overlap) -> list[int]:
+    """For each operation of a race, in the order of their requests, the index of the call that made it."""
+    racing_run = overlap.runs[0]
+    turns = []
+    for actor in (0, 1):
+        for operation in racing_run.calls[actor].operations:
+            if operation.requests:
+                turns.append((operation.requests[0].number, actor))
+    return [actor for _, actor in sorted(turns)]

@@ -18,7 +18,8 @@ _FOR_CHILD_PROCESSES: Final = ("COVERAGE_PROCESS_START", "COVERAGE_PROCESS_CONFI
 def without_coverage() -> Iterator[None]:
     """A context in which coverage.py records nothing, in any thread or new child process."""
     coverage: Any = sys.modules.get("coverage")
-    measurements = getattr(getattr(coverage, "Coverage", None), "_instances", ())
+    coverage_class = getattr(coverage, "Coverage", None)
+    measurements = getattr(coverage_class, "_instances", ())
     with pytest.MonkeyPatch.context() as patches, _without_monitoring(), contextlib.ExitStack() as stack:
         for name in _FOR_CHILD_PROCESSES:
             patches.delenv(name, raising=False)
@@ -35,12 +36,16 @@ def without_coverage() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _without_monitoring() -> Iterator[None]:
-    """With `sys.monitoring`, coverage.py asks for each line only once, so it must not see these runs."""
+    """A context without coverage.py's `sys.monitoring` callbacks, which ask for each line only once."""
     monitoring: Any = getattr(sys, "monitoring", None)
+    if monitoring is None:  # before Python 3.12
+        yield
+        return
+    tools = [tool for tool in _TOOL_IDS if monitoring.get_tool(tool) == "coverage.py"]
+    events = [getattr(monitoring.events, name) for name in _EVENTS if hasattr(monitoring.events, name)]
     with contextlib.ExitStack() as stack:
-        for tool in _TOOL_IDS:
-            if monitoring and monitoring.get_tool(tool) == "coverage.py":
-                for event in filter(None, (getattr(monitoring.events, name, None) for name in _EVENTS)):
-                    callback = monitoring.register_callback(tool, event, None)
-                    stack.callback(monitoring.register_callback, tool, event, callback)
+        for tool in tools:
+            for event in events:
+                callback = monitoring.register_callback(tool, event, None)
+                stack.callback(monitoring.register_callback, tool, event, callback)
         yield

@@ -9,15 +9,19 @@ import pytest
 
 def flushes_database(item: pytest.Item) -> bool:
     """Whether this is a transactional test of Django or pytest-django, which commits its writes."""
-    matched_runs = sys.modules.get("django.test.testcases")
-    if matched_runs is None:
+    testcases = sys.modules.get("django.test.testcases")
+    if testcases is None:
         return False
-    kind = getattr(item, "cls", None)
-    if kind is not None and issubclass(kind, matched_runs.TransactionTestCase):
-        return not issubclass(kind, matched_runs.TestCase)
-    if not {"transactional_db", "live_server"}.isdisjoint(getattr(item, "fixturenames", ())):
+    test_class = getattr(item, "cls", None)
+    if test_class is not None and issubclass(test_class, testcases.TransactionTestCase):
+        return not issubclass(test_class, testcases.TestCase)
+    fixtures = getattr(item, "fixturenames", ())
+    if "transactional_db" in fixtures or "live_server" in fixtures:
         return True
     marker = item.get_closest_marker("django_db")
     if marker is None:
         return False
-    return any([*marker.args[:2], marker.kwargs.get("transaction"), marker.kwargs.get("reset_sequences")])
+    flushing_options = ("transaction", "reset_sequences")  # These are also its first positional arguments.
+    if any(marker.args[: len(flushing_options)]):
+        return True
+    return any(marker.kwargs.get(name) for name in flushing_options)

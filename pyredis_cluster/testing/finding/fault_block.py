@@ -28,7 +28,9 @@ def injecting(point: Point | None, limit_s: float | None, choice: Choice | None 
 
     After `limit_s` seconds, the main thread gets the exception TookTooLong.
     """
-    with injector_in_place(point, choice or Choice()) as injector, ended_in_time(injector, limit_s):
+    if choice is None:
+        choice = Choice()
+    with injector_in_place(point, choice) as injector, ended_in_time(injector, limit_s):
         yield injector
 
 
@@ -37,12 +39,14 @@ def injector_in_place(
     point: Point | None, choice: Choice, *, finds_lines: bool = False, **options: Any
 ) -> Iterator[Injector]:
     """A context in which a new injector gets the requests of all servers of this process."""
+    if point is None and choice.has_slow_kinds:
+        finds_lines = True  # Slow faults are planned once for each call site of the normal run.
     injector = Injector(
         point,
         lambda: [group.deployment for group in list(EVERYWHERE.groups)],
         _hold_calls,
         outage_s=choice.outage_s,
-        finds_lines=finds_lines or (point is None and choice.has_slow_kinds),
+        finds_lines=finds_lines,
         **options,
     )
     SHARED.before_stop = injector.cut_short
@@ -63,7 +67,8 @@ def injector_in_place(
 def connecting_for(point: Point | None) -> Iterator[None]:
     """A context in which clients connect over TCP if the fault at `point` needs that to be exact."""
     before = SHARED.allows_direct
-    SHARED.allows_direct = before and (point is None or point.fault.kind in KINDS)
+    if point is not None and point.fault.kind not in KINDS:  # Only the default kinds work without packets.
+        SHARED.allows_direct = False
     try:
         yield
     finally:
@@ -102,14 +107,12 @@ def try_faults(
     """
     if inspect.iscoroutinefunction(test):
         raise ValueError("the test is asynchronous: pass `lambda: asyncio.run(test())`")
-    choice = Choice(kinds, budget, seed, timeout_s, outage_s)
-    checked_kinds([parse_point(at).fault.kind] if at else [])
-    with injecting(parse_point(at) if at else None, None, choice) as first:
-        test()
+    choice = Choice(kinds, budget=budget, seed=seed, timeout_s=timeout_s, outage_s=outage_s)
     if at:
-        return f"{at} {'was replayed' if first.record().hit else 'was not reached'}"
-    campaign = Campaign(choice, first.record())
-    replay = 'at="{}"'.format
+        return _replay(test, at, choice)
+    with injecting(None, limit_s=None, choice=choice) as normal:
+        test()
+    campaign = Campaign(choice, normal.record())
 
     async def execute(spec: RunSpec) -> Run:
         errors = []
@@ -118,15 +121,34 @@ def try_faults(
                 test()
             except (Exception, TookTooLong) as error:
                 errors.append(error)
-        return injector.record().failed_with(errors.pop(), allow_errors) if errors else injector.record()
+        run = injector.record()
+        if errors:
+            return run.failed_with(errors.pop(), allow_errors)
+        return run
 
     try:
         at_once(campaign.work(execute))
     except KeyboardInterrupt as interrupt:
-        interrupt.add_note(campaign.report(replay))
+        interrupt.add_note(campaign.report(_replay_argument))
         raise
-    # Released tests compare the texts for the default kinds.
-    notes = [] if campaign.point_count and set(choice.kinds) <= set(KINDS) else campaign.notes()
+    notes = campaign.notes()
+    if campaign.point_count and set(choice.kinds) <= set(KINDS):
+        notes = []  # Users' tests compare the released texts for the default kinds, which have no notes.
     if campaign.reported_runs or not campaign.point_count or campaign.has_tried_nothing:
-        raise AssertionError(campaign.report(replay, notes))
+        raise AssertionError(campaign.report(_replay_argument, notes))
     return "\n".join([*notes, campaign.summary()])
+
+
+def _replay(test: Callable[[], object], point_name: str, choice: Choice) -> str:
+    """Call the test once with one fault, and say whether it was reached. Raises ValueError."""
+    point = parse_point(point_name)
+    checked_kinds([point.fault.kind])  # This refuses the kinds that only the bug search has.
+    with injecting(point, limit_s=None, choice=choice) as injector:
+        test()
+    if injector.record().hit is None:
+        return f"{point_name} was not reached"
+    return f"{point_name} was replayed"
+
+
+def _replay_argument(point: Point) -> str:
+    return f'at="{point}"'

@@ -84,27 +84,37 @@ class FaultHooks:
         return True
 
     def _run_all(self, item: pytest.Item, marker: pytest.Mark | None) -> list[pytest.TestReport]:
+        """Run a test normally and then with each fault, or replay one fault. Returns the reports to show."""
         try:
             choice, allowed = self._choice_of(marker)
         except ValueError as error:
-            reports = self._runner.run(item, ActiveRun(None, None, self._default_choice)).reports
-            if len(reports) == 3 and reports[1].passed:
-                reports[1] = _failed(item, reports[1], f"{MARKER}: {error}")
-            return reports
-        first = self._runner.run(item, ActiveRun(self._options.get(FAULT_AT), None, choice))
+            return self._run_with_wrong_marker(item, error)
+        first = self._runner.run(item, ActiveRun(self._options.get(FAULT_AT), limit_s=None, choice=choice))
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
         if marker is None and not (has_servers or first.run.requests):
             return first.reports
         if first.point is not None:
-            vars(first.reports[-1])[MARKER] = _of_replay(first)._asdict()
-        elif first.error is None and len(first.reports) == 3:
+            vars(first.reports[-1])[MARKER] = _tally_of_replay(first)._asdict()
+        elif first.error is None and first.was_called:
             return self._try_all(item, first, allowed, is_marked=marker is not None)
         return first.reports
+
+    def _run_with_wrong_marker(self, item: pytest.Item, error: ValueError) -> list[pytest.TestReport]:
+        """Run a test without faults. If it passes, report the error in its marker as its failure."""
+        active = self._runner.run(item, ActiveRun(point=None, limit_s=None, choice=self._default_choice))
+        if not active.was_called:
+            return active.reports
+        setup, call, teardown = active.reports
+        if call.passed:
+            call = _failed(item, call, f"{MARKER}: {error}")
+        return [setup, call, teardown]
 
     def _try_all(
         self, item: pytest.Item, first: ActiveRun, allowed: AllowedErrors, *, is_marked: bool
     ) -> list[pytest.TestReport]:
-        (setup, call, teardown), choice = first.reports, first.choice
+        """Repeat a test with each fault. Returns the reports of its `first` run, with the outcome of all."""
+        setup, call, teardown = first.reports
+        choice = first.choice
         campaign = Campaign(choice, first.run)
         without_pytest_timeout(item)
 
@@ -120,15 +130,14 @@ class FaultHooks:
                 at_once(campaign.work(execute, progress.advance))
             except KeyboardInterrupt:
                 self._is_interrupted = True
-        if campaign.reported_runs or (is_marked and campaign.has_tried_nothing and not self._is_interrupted):
+        lacks_faults = is_marked and campaign.has_tried_nothing and not self._is_interrupted
+        if campaign.reported_runs or lacks_faults:
 
             def replay(point: Point) -> str:
                 return replay_command(item.config, item.nodeid, str(point))
 
             call = _failed(item, call, campaign.report(replay))
-        is_partial = campaign.tally.tried < campaign.point_count
-        counts, kinds = (campaign.tally.tried, campaign.point_count), (choice.kinds, campaign.possible_kinds)
-        vars(teardown)[MARKER] = _Tally(*counts, campaign.summary(), is_partial, *kinds)._asdict()
+        vars(teardown)[MARKER] = _tally_of_campaign(campaign, choice)._asdict()
         return [setup, call, teardown]
 
     def _choice_of(self, marker: pytest.Mark | None) -> tuple[Choice, AllowedErrors]:
@@ -138,26 +147,27 @@ class FaultHooks:
             if name not in _MARKER_OPTIONS:
                 raise ValueError(f"there is no option {name!r}; choose from {', '.join(_MARKER_OPTIONS)}")
         allowed = options.pop("allow_errors", allowed_errors_of(self._options))
-        classes = allowed if isinstance(allowed, tuple) else (allowed,)
-        if not isinstance(allowed, bool) and not all(isinstance(each, type) for each in classes):
-            raise ValueError(
-                f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them"
-            )
+        _check_allowed_errors(allowed)
         if options.get("budget") != 0:  # A test that has opted out stays out.
             options |= choice_overrides(self._options)
-        kinds = marker.args if marker is not None and marker.args else self._default_choice.kinds
+        kinds = self._default_choice.kinds
+        if marker is not None and marker.args:
+            kinds = marker.args
         return replace(self._default_choice, kinds=kinds, **options), allowed
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Count the tried points. With xdist, only the reports tell of them."""
-        self._tried_count += vars(report).get(MARKER, {}).get("tried_count", 0)
+        if hasattr(report, MARKER):
+            self._tried_count += _tally_in(report).tried_count
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Let the run fail if an option has asked for faults, and none was tried."""
         config = session.config
-        is_due = self._is_for_all and not (hasattr(config, "workeroutput") or config.option.collectonly)
-        self.has_tried_nothing = is_due and not self._tried_count and session.exitstatus == pytest.ExitCode.OK
-        if self.has_tried_nothing:
+        is_xdist_worker = hasattr(config, "workeroutput")
+        if not self._is_for_all or is_xdist_worker or config.option.collectonly:
+            return
+        if self._tried_count == 0 and session.exitstatus == pytest.ExitCode.OK:
+            self.has_tried_nothing = True
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
 
@@ -166,11 +176,39 @@ def _needs_fork(item: pytest.Item) -> bool:
     return item.get_closest_marker("forked") is not None and hasattr(item.config.option, "forked")
 
 
-def _of_replay(active: ActiveRun) -> _Tally:
-    run = active.run
-    outcome = f"{'passes' if active.error is None else 'fails'} {condition_of(run)}"
+def _check_allowed_errors(allowed: object) -> None:
+    """Raise ValueError for a wrong value of the marker's `allow_errors`."""
+    if isinstance(allowed, bool | type):
+        return
+    if isinstance(allowed, tuple) and all(isinstance(member, type) for member in allowed):
+        return
+    raise ValueError(f"allow_errors {allowed!r}: must be True, a class of exceptions, or a tuple of them")
+
+
+def _tally_in(report: pytest.TestReport) -> _Tally:
+    return _Tally(**getattr(report, MARKER))
+
+
+def _tally_of_campaign(campaign: Campaign, choice: Choice) -> _Tally:
     return _Tally(
-        int(run.hit is not None), 1, "; ".join([outcome, *map(listener_text, run.injection.listeners)]), True
+        tried_count=campaign.tally.tried,
+        point_count=campaign.point_count,
+        summary=campaign.summary(),
+        is_notable=campaign.tally.tried < campaign.point_count,
+        chosen_kinds=choice.kinds,
+        possible_kinds=campaign.possible_kinds,
+    )
+
+
+def _tally_of_replay(active: ActiveRun) -> _Tally:
+    run = active.run
+    outcome = "passes" if active.error is None else "fails"
+    listeners = map(listener_text, run.injection.listeners)
+    return _Tally(
+        tried_count=0 if run.hit is None else 1,
+        point_count=1,
+        summary="; ".join([f"{outcome} {condition_of(run)}", *listeners]),
+        is_notable=True,
     )
 
 
@@ -183,21 +221,25 @@ def _failed(item: pytest.Item, passed: pytest.TestReport, text: str) -> pytest.T
 
     call = pytest.CallInfo.from_call(fail, "call")
     report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
-    report.sections, report.duration = [], passed.duration
+    report.sections = []
+    report.duration = passed.duration
     return report
 
 
 def write_summary(terminal: Any, reports: list[pytest.TestReport]) -> None:
-    """Show how many points were tried. A test gets a line if that were not all of them, or with `-v`."""
+    """Show how many points were tried. A test gets a line if it has untried points, or with `-v`."""
     terminal.section("Redis faults")
-    tallies = [_Tally(**vars(report)[MARKER]) for report in reports]
+    tallies = [_tally_in(report) for report in reports]
     for report, tally in zip(reports, tallies, strict=True):
         if tally.is_notable or terminal.verbosity > 0:
             terminal.line(f"{report.nodeid}: {tally.summary}")
     chosen = {kind for tally in tallies for kind in tally.chosen_kinds}
     possible = {kind for tally in tallies for kind in tally.possible_kinds}
-    unseen = [NO_REQUESTS, *fakeredis_hint(terminal.config)]
-    for note in notes_on(chosen, possible, for_run=False) if reports else unseen:
+    if reports:
+        notes = notes_on(chosen, possible, for_run=False)
+    else:
+        notes = [NO_REQUESTS, *fakeredis_hint(terminal.config)]
+    for note in notes:
         terminal.line(note)
     tried_count = sum(tally.tried_count for tally in tallies)
     point_count = sum(tally.point_count for tally in tallies)

@@ -36,8 +36,11 @@ class FirstData:
         self._reported: pytest.Item | None = None
         """The test at which the suite is. None during the search, which follows the suite."""
         self._starting: pytest.Item | None = None
+        """The test whose fixtures of wider scopes are being set up."""
         self._running: pytest.Item | None = None
-        self._is_repeated = self._will_undo = False
+        """The test that is past those fixtures."""
+        self._is_repeated = False
+        self._will_undo = False
         self._shelf = Shelf()
         config.add_cleanup(self._shelf.close)
         EVERYWHERE.on_start.append(self._started)
@@ -54,10 +57,12 @@ class FirstData:
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Begin a run, at the latest after its fixtures."""
-        self._starting, self._running = item, None
+        self._starting = item
+        self._running = None
         self._is_repeated = item in self._seen and self._runner.current is not None
         self._seen.add(item)
-        if (yield).excinfo is None:
+        outcome = yield
+        if outcome.excinfo is None:
             self._begin_test()
         self._starting = None
 
@@ -70,62 +75,75 @@ class FirstData:
             yield
             return
         setup = fixturedef, request.node, request.param_index
-        self._begin(("before", setup), request.session)
+        self._record_or_restore(("before", setup), request.session)
         yield
         if self._is_repeated:
-            earlier = self._at(("after", setup)).items()
+            earlier = self._checkpoints_at(("after", setup)).items()
             self._differences[setup] = {group: SHARED.call(data.differences) for group, data in earlier}
             request.addfinalizer(partial(self._differences.pop, setup, None))
         else:
             self._record(("after", setup))
 
     def _begin_test(self) -> None:
-        if (item := self._starting) is not None:
-            self._starting, self._running = None, item
-            self._begin(item, item.session)
+        """Record or restore the data with which the starting test begins, unless that has been done."""
+        item = self._starting
+        if item is None:
+            return
+        self._starting = None
+        self._running = item
+        self._record_or_restore(item, item.session)
 
-    def _begin(self, moment: Hashable, session: pytest.Session) -> None:
+    def _record_or_restore(self, moment: Hashable, session: pytest.Session) -> None:
+        """Record the data of this moment in a first run, and restore it in a repeated run."""
         if not self._is_repeated:
             self._record(moment)
             return
         if not self._will_undo:  # Later tests and the last teardowns need the data of the normal runs.
             self._will_undo = True
             self._record("latest")
-            (self._reported or session).addfinalizer(self._undo)
+            scope = session if self._reported is None else self._reported
+            scope.addfinalizer(self._undo)
         self._restore(moment)
 
     def _undo(self) -> None:
+        """Restore the data that the servers had before the repeated runs."""
         self._will_undo = False
         self._restore("latest")
 
-    def _groups(self) -> dict[Hosted[Any], dict[Hashable, Checkpoint]]:
-        running = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
+    def _checkpoints_by_group(self) -> dict[Hosted[Any], dict[Hashable, Checkpoint]]:
+        """The checkpoints of each group that runs in the background thread. Drops those of other groups."""
+        running = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
         for ended in self._checkpoints.keys() - running:
             del self._checkpoints[ended]
         return {group: self._checkpoints.setdefault(group, {}) for group in running}
 
-    def _at(self, moment: Hashable) -> dict[Hosted[Any], Checkpoint]:
-        return {group: known[moment] for group, known in self._groups().items() if moment in known}
+    def _checkpoints_at(self, moment: Hashable) -> dict[Hosted[Any], Checkpoint]:
+        return {
+            group: known[moment] for group, known in self._checkpoints_by_group().items() if moment in known
+        }
 
     def _record(self, moment: Hashable) -> None:
-        for group, known in self._groups().items():
+        for group, known in self._checkpoints_by_group().items():
             known[moment] = SHARED.call(Checkpoint, group.deployment)
             SHARED.call(known[moment].shelve, self._shelf)
 
     def _started(self, group: Hosted[Any]) -> None:
+        """Record the data of servers that have just started as the first data of the running test."""
         self._checkpoints.pop(group, None)
         if self._running is not None and SHARED.runs(group.surroundings.real_loop):
             self._checkpoints[group] = {self._running: Checkpoint(group.deployment)}
 
     def _restore(self, moment: Hashable) -> None:
-        def restore(group: Hosted[Any], known: dict[Hashable, Checkpoint]) -> None:
-            if moment not in known:  # These servers were started later.
-                known[moment] = Checkpoint(group.deployment)
-            known[moment].restore()
-            known[moment].shelve(self._shelf)
-            known[moment].load_scripts()
-            for differences in self._differences.values():
-                known[moment].write(differences.get(group, {}))
+        for group, known in self._checkpoints_by_group().items():
+            SHARED.call(self._restore_group, group, known, moment)
 
-        for each in self._groups().items():
-            SHARED.call(restore, *each)
+    def _restore_group(self, group: Hosted[Any], known: dict[Hashable, Checkpoint], moment: Hashable) -> None:
+        """Restore a group's data and scripts, plus the keys that repeated fixtures wrote differently."""
+        if moment not in known:  # These servers were started later.
+            known[moment] = Checkpoint(group.deployment)
+        checkpoint = known[moment]
+        checkpoint.restore()
+        checkpoint.shelve(self._shelf)
+        checkpoint.load_scripts()
+        for differences in self._differences.values():
+            checkpoint.write(differences.get(group, {}))

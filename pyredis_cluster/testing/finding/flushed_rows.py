@@ -40,20 +40,21 @@ class FlushedRows:
         self._is_watching = False
 
     def note_test(self, item: pytest.Item) -> None:
-        """Call this before the setup of each test."""
+        """Note that a test is about to be set up. Start watching for flushes once Django is imported."""
         self._begun.add(item)
         if not self._is_watching and "django.db" in sys.modules:
             self._is_watching = True
             self._watch_transactional_tests()
 
     def _watch_transactional_tests(self) -> None:
+        """Patch Django, so that the setup of a transactional test first calls `_expect_flush`."""
         case_class = importlib.import_module("django.test").TransactionTestCase
         usual = vars(case_class)["_fixture_setup"]
 
-        def set_up(matched: Any) -> None:
-            for alias in matched._databases_names(include_mirrors=False):
+        def set_up(test_case: Any) -> None:
+            for alias in test_case._databases_names(include_mirrors=False):
                 self._expect_flush(alias)
-            getattr(usual, "__func__", usual)(matched)
+            getattr(usual, "__func__", usual)(test_case)
 
         patches = pytest.MonkeyPatch()
         self._config.add_cleanup(patches.undo)
@@ -61,6 +62,7 @@ class FlushedRows:
         patches.setattr(case_class, "_fixture_setup", classmethod(set_up) if is_of_class else set_up)
 
     def _expect_flush(self, alias: str) -> None:
+        """Note that a database will be flushed. Before its first flush, save its rows."""
         if alias in self._databases:
             self._databases[alias].has_first_rows = False
             return
@@ -84,7 +86,7 @@ class FlushedRows:
 
     @contextlib.contextmanager
     def _unblocked(self) -> Iterator[None]:
-        """pytest-django forbids queries between tests."""
+        """A context that allows SQL queries, which pytest-django forbids between tests."""
         plugin = sys.modules.get("pytest_django.plugin")
         blocker = getattr(plugin, "_blocking_manager", None)  # in older releases
         if key := getattr(plugin, "blocking_manager_key", None):

@@ -18,7 +18,8 @@ class ForkedTests:
         self._missed: list[str] = []
         self.has_seen_test = False
         """Whether the current test runs in this process, or the finder has received its results."""
-        getattr(config, "workeroutput", {})[heading] = self._missed
+        if hasattr(config, "workeroutput"):  # An xdist worker sends the list when it finishes.
+            config.workeroutput[heading] = self._missed
         config.pluginmanager.register(self)
 
     @property
@@ -42,7 +43,8 @@ class ForkedTests:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Do not list a test that was skipped before it began."""
-        self.has_seen_test |= report.when == "setup" and report.skipped
+        if report.when == "setup" and report.skipped:
+            self.has_seen_test = True
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:

@@ -59,47 +59,67 @@ async def async_try_interleavings(
     return await _explore(calls, _Claim(check, allow_errors), interruptions, timeout_s, is_async=True)
 
 
+class _FailingOrder(NamedTuple):
+    interruptions: int
+    play: Play
+    error: BaseException
+
+
 class _Claim(NamedTuple):
+    """The user's condition for each order: `check` passes, and the calls raise only `allowed` errors."""
+
     check: Callable[[list[Any]], object]
     allowed: Errors
 
     async def error_of(self, play: Play, *, is_async: bool) -> BaseException | None:
-        """Why a play is bad; None if it is not. Raises ValueError."""
+        """The error with which one order fails; None if it passes. Raises ValueError for unusable calls."""
         if play.is_stuck:
             return TimeoutError("the calls wait without making progress")
-        results = [actor.error or actor.value for actor in play.actors]
-        if not is_async and (started := list(filter(inspect.iscoroutine, results))):
-            for coroutine in started:
-                coroutine.close()
-            raise ValueError("the calls are asynchronous: use async_try_interleavings")
-        errors = [
-            each.error for each in play.actors if each.error and not isinstance(each.error, self.allowed)
-        ]
-        if errors:
-            return errors[0]
+        results = [actor.value if actor.error is None else actor.error for actor in play.actors]
+        if not is_async:
+            _refuse_coroutines(results)
+        for actor in play.actors:
+            if actor.error is not None and not isinstance(actor.error, self.allowed):
+                return actor.error
         if not any(turn.caller and turn.requests for turn in play.schedule.turns):
             raise ValueError(
                 "the calls sent no request with redis-py or valkey-py to a server of this process"
             )
         try:
             verdict = self.check(results)
-            verdict = await verdict if inspect.isawaitable(verdict) else verdict
+            if inspect.isawaitable(verdict):
+                verdict = await verdict
         except Exception as error:
             return error
-        return None if verdict is None or verdict else AssertionError(f"the check returned {verdict!r}")
+        if verdict is None or verdict:  # A check that only asserts returns None.
+            return None
+        return AssertionError(f"the check returned {verdict!r}")
+
+
+def _refuse_coroutines(results: list[Any]) -> None:
+    """Raise ValueError if a call has returned a coroutine. Closing it avoids a "never awaited" warning."""
+    coroutines = [result for result in results if inspect.iscoroutine(result)]
+    for coroutine in coroutines:
+        coroutine.close()
+    if coroutines:
+        raise ValueError("the calls are asynchronous: use async_try_interleavings")
 
 
 def _accepts(function: Any, *arguments: object) -> bool:
+    """Whether the function can be called with these arguments, as far as its signature shows."""
     try:
         inspect.signature(function).bind(*arguments)
-    except (TypeError, ValueError) as error:
-        return isinstance(error, ValueError)  # Some built-in functions have no signature.
+    except TypeError:
+        return False
+    except ValueError:  # Some built-in functions have no signature.
+        return True
     return True
 
 
 async def _explore(
     calls: Sequence[Callable[[], Any]], claim: _Claim, bound: int, timeout_s: float, *, is_async: bool
 ) -> str:
+    """Try all orders with up to `bound` interruptions. Returns and raises as `try_interleavings` does."""
     __tracebackhide__ = True
     if len(calls) < 2 or not all(map(_accepts, calls)):
         raise ValueError("pass two or more functions without arguments, such as `lambda: buy(client)`")
@@ -107,17 +127,18 @@ async def _explore(
         raise ValueError("check must be a function with one parameter, the list of results")
     if bound < 0 or timeout_s <= 0:
         raise ValueError("interruptions must be at least 0, and timeout_s above 0")
-    exploration, count = Exploration(bound), 0
-    bad: list[tuple[int, Play, BaseException]] = []
+    exploration = Exploration(bound)
+    count = 0
+    failures: list[_FailingOrder] = []
     stage = Stage(calls, timeout_s, is_async=is_async)
     with saved_data() as stage.reset, gated(stage), EVERYWHERE.by(stage):
         try:
             for plan in exploration:
-                if bad and (bad[0][0] < exploration.interruptions or bad[-1][1].is_stuck):
+                if _has_enough_failures(failures, exploration.interruptions):
                     break
                 async with stage.played(plan) as play:
                     if error := await claim.error_of(play, is_async=is_async):
-                        bad.append((exploration.interruptions, play, error))
+                        failures.append(_FailingOrder(exploration.interruptions, play, error))
                 exploration.add(plan, [(turn.actor, turn.ready) for turn in play.schedule.turns])
                 count += 1
         except NotReachedError as refusal:
@@ -126,15 +147,35 @@ async def _explore(
             ) from None
         finally:
             stage.reset()
-    if not bad:
+    if not failures:
         return f"{counted(count, 'order')} passed, with up to {counted(bound, 'interruption')}"
-    needed, play, error = min(bad, key=lambda each: len(each[1].schedule.turns))
-    order, names = range(len(calls)), [getattr(getattr(x, "func", x), "__name__", "call") for x in calls]
+    shortest = min(failures, key=lambda failure: len(failure.play.schedule.turns))
+    raise AssertionError(_report_of(shortest, calls)) from shortest.error
+
+
+def _has_enough_failures(failures: list[_FailingOrder], next_interruptions: int) -> bool:
+    """Whether to stop: the remaining orders have more interruptions than a failure, or may all hang."""
+    if not failures:
+        return False
+    return failures[0].interruptions < next_interruptions or failures[-1].play.is_stuck
+
+
+def _report_of(failure: _FailingOrder, calls: Sequence[Callable[[], Any]]) -> str:
+    """The requests in one column for each call, followed by the results, the changed keys and the error."""
+    run = failure.play.run
+    order = range(len(calls))
+    names = [_name_of(call) for call in calls]
+    changed_keys = [key for key, state in run.whole.after.items() if state != run.whole.before[key]]
     lines = [
-        f"this order fails, with {counted(needed, 'interruption')}:",
-        *columns_of(play.run, order, names, play.run.requests),
+        f"this order fails, with {counted(failure.interruptions, 'interruption')}:",
+        *columns_of(run, order, names, run.requests),
         "",
+        *outcomes_of([run], order, changed_keys),
+        Failure.of(failure.error).text,
     ]
-    changed = [key for key, state in play.run.whole.after.items() if state != play.run.whole.before[key]]
-    lines += [*outcomes_of([play.run], order, changed), Failure.of(error).text]
-    raise AssertionError(printable("\n".join(lines))) from error
+    return printable("\n".join(lines))
+
+
+def _name_of(call: Callable[[], Any]) -> str:
+    function = getattr(call, "func", call)  # A `partial` has no name of its own.
+    return getattr(function, "__name__", "call")

@@ -51,7 +51,28 @@ class ActiveRun:
     @property
     def run(self) -> Run:
         """The record, without the test's exception. It is empty if a fixture has failed."""
-        return self.injector.record() if self.injector else Run(injection=Injection(self.point))
+        if self.injector is None:
+            return Run(injection=Injection(self.point))
+        return self.injector.record()
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether this is an extra run, which the user does not see."""
+        return self.limit_s is not None
+
+    @property
+    def was_called(self) -> bool:
+        """Whether the setup has succeeded, so that there are reports of setup, call and teardown."""
+        return any(report.when == "call" for report in self.reports)
+
+    def has_failed(self) -> bool:
+        """Whether the test has raised an exception, or the injector has recorded a failure such as a hang."""
+        return self.error is not None or self.run.failure is not None
+
+    def note_error(self, error: BaseException) -> None:
+        """Keep this exception if it is the first."""
+        if self.error is None:
+            self.error = error
 
 
 class ItemRunner(ChildProcessHooks):
@@ -65,15 +86,17 @@ class ItemRunner(ChildProcessHooks):
         """The longest normal setup or teardown in each file. Any test may have to set up a wider fixture."""
 
     def run(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
-        """Make the attempt, and return it. Only the fixtures of the function's scope are torn down."""
+        """Run the test, fill in `active`, and return it. Only function-scoped fixtures are torn down."""
         pytest_internals.forget_previous_run(item)
-        ending = self.ending_processes(item.config, lambda: active.error or active.run.failure)
-        processes = ending if active.point or active.limit_s else contextlib.nullcontext()
-        repeating = contextlib.nullcontext() if active.limit_s is None else self._repeating(item, active)
-        with processes, pytest.MonkeyPatch.context() as patches, connecting_for(active.point):
+        with contextlib.ExitStack() as stack:
+            if active.point is not None or active.is_repeated:
+                stack.enter_context(self.ending_processes(item.config, active.has_failed))
+            patches = stack.enter_context(pytest.MonkeyPatch.context())
             patches.setattr(self, "current", active)
-            with repeating:
-                active.reports = pytest_internals.run_without_logging(item)
+            stack.enter_context(connecting_for(active.point))
+            if active.is_repeated:
+                stack.enter_context(self._repeating(item, active))
+            active.reports = pytest_internals.run_without_logging(item)
         return active
 
     @contextlib.contextmanager
@@ -99,8 +122,10 @@ class ItemRunner(ChildProcessHooks):
         """A context with the time limit for a setup or a teardown. Raises FixtureTookTooLongError."""
         if active is None or active.limit_s is None:
             return contextlib.nullcontext()
-        least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
-        limit_s = active.choice.timeout_s or max(active.limit_s, least_s)
+        limit_s = active.choice.timeout_s
+        if limit_s is None:
+            least_s = _LEAST_FIXTURE_S + 2 * self._fixtures_s.get(item.path, 0)
+            limit_s = max(active.limit_s, least_s)
         return ended_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
@@ -127,15 +152,13 @@ class ItemRunner(ChildProcessHooks):
             with injector.noting_own_errors(), active.watch(injector, lambda: active.error):
                 with ended_in_time(injector, active.limit_s):
                     outcome = yield
-                active.error = (
-                    outcome.excinfo[1]
-                    if outcome.excinfo
-                    else pytest_internals.unittest_error(item) or active.error
-                )
+                if outcome.excinfo is not None:
+                    active.error = _exception_of(outcome)
+                elif (stored_error := pytest_internals.unittest_error(item)) is not None:
+                    active.error = stored_error
                 self.exit_if_forked(active.error)
-        if active.limit_s is not None and not isinstance(
-            active.error, KeyboardInterrupt | pytest.exit.Exception
-        ):
+        stops_pytest = isinstance(active.error, KeyboardInterrupt | pytest.exit.Exception)
+        if active.is_repeated and not stops_pytest:
             # Plugins must not repeat this run, or describe its failure.
             outcome.force_result(None)
             pytest_internals.forget_unittest_errors(item)
@@ -144,13 +167,13 @@ class ItemRunner(ChildProcessHooks):
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, Any, None]:
-        """Note the first exception of a run. For a test of unittest, other hooks fill it in."""
-        yield
-        is_normal = self.current is None or self.current.limit_s is None
+        """Note how long normal fixtures take, and the first exception of a run."""
+        yield  # For a unittest test, other hooks fill in the exception.
+        is_normal = self.current is None or not self.current.is_repeated
         if is_normal and call.when != "call":
             self._fixtures_s[item.path] = max(self._fixtures_s.get(item.path, 0), call.duration)
         if self.current is not None and call.excinfo is not None:
-            self.current.error = self.current.error or call.excinfo.value
+            self.current.note_error(call.excinfo.value)
 
 
 class _Unreported:
@@ -162,8 +185,9 @@ class _Unreported:
         self._hides_reports = hides_reports
 
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]) -> Any:
+        """Make a report. No plugin sees a failed call, such as that of a subtest."""
         if call.when == "call" and call.excinfo is not None:
-            self._active.error = self._active.error or call.excinfo.value
+            self._active.note_error(call.excinfo.value)
             return pytest.TestReport.from_item_and_call(item, call)
         if self._hides_reports:
             return _report_hook_without_observers(item.config)(item=item, call=call)
@@ -174,11 +198,20 @@ class _Unreported:
         return self._hooks.pytest_fixture_setup(fixturedef=fixturedef, request=request)
 
     def __getattr__(self, name: str) -> Any:
-        is_muted = name in ("pytest_runtest_logreport", "pytest_exception_interact")
-        return (lambda **_: None) if is_muted else getattr(self._hooks, name)
+        if name in ("pytest_runtest_logreport", "pytest_exception_interact"):
+            return lambda **_: None
+        return getattr(self._hooks, name)
+
+
+def _exception_of(outcome: Any) -> BaseException:
+    """The exception of a failed hook call. Old releases of pluggy have no attribute for it."""
+    error: BaseException
+    _, error, _ = outcome.excinfo
+    return error
 
 
 def _report_hook_without_observers(config: pytest.Config) -> Any:
+    """The hook `pytest_runtest_makereport`, limited to the plugins that decide the outcome of a test."""
     hooks = config.hook.pytest_runtest_makereport.get_hookimpls()
     observers = [hook.plugin for hook in hooks if not hook.function.__module__.startswith(_DECIDING_PLUGINS)]
     return config.pluginmanager.subset_hook_caller("pytest_runtest_makereport", observers)

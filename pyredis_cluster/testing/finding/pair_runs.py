@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from types import TracebackType
 from typing import Final, NamedTuple
 
 import pytest
@@ -42,10 +43,10 @@ class _Permissions(NamedTuple):
 
 
 class PairRuns:
-    """`attempt` runs a test once."""
+    """Rehearses each test, and then overlaps the calls that are safe to repeat. `run_test` makes one run."""
 
-    def __init__(self, active: Callable[[pytest.Item, ActiveRun], ActiveRun], caches: Caches) -> None:
-        self._active = active
+    def __init__(self, run_test: Callable[[pytest.Item, ActiveRun], ActiveRun], caches: Caches) -> None:
+        self._run_test = run_test
         self._caches = caches
         self._has_debugged = False
         self._permissions: dict[Test, _Permissions] = {}
@@ -57,11 +58,12 @@ class PairRuns:
         return replace(run, duration_s=real_time.monotonic() - began_s, passwords=spec.test.run.passwords)
 
     def _run_if_safe(self, item: pytest.Item, spec: RunSpec) -> Run:
+        """Search the pair for races. If a call may have effects outside the test, record that obstacle."""
         if spec.test not in self._permissions:
             self._permissions[spec.test] = self._rehearse(item, spec)
-        obstacles, allows_sql_writes, handover_lines = self._permissions[spec.test]
+        permissions = self._permissions[spec.test]
         for call in spec.calls:
-            if obstacle := obstacles.get((call.place, call.occurrence), DIFFERING):
+            if obstacle := permissions.obstacles.get((call.place, call.occurrence), DIFFERING):
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
@@ -69,14 +71,16 @@ class PairRuns:
         guard = Guard(
             boundary,
             is_flushed=flushes_database(item),
-            handover_lines=handover_lines,
-            allows_sql_writes=allows_sql_writes,
+            handover_lines=permissions.handover_lines,
+            allows_sql_writes=permissions.allows_sql_writes,
         )
         with guard.installed():
             pair = self._search(item, spec, guard)
         if refusals:  # A call that was ended by force proves nothing.
             return Run(injection=Injection(spec.point, obstacle=refusals[0]))
-        hit = None if pair.obstacle and not pair.overlaps else spec.calls[0].requests[0]
+        was_searched = pair.obstacle is None or bool(pair.overlaps)
+        later_call = spec.calls[0]
+        hit = later_call.requests[0] if was_searched else None
         return Run(injection=Injection(spec.point, hit, pair.obstacle), overlaps=pair.overlaps)
 
     def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
@@ -92,13 +96,18 @@ class PairRuns:
                 yield
 
         with guard.installed():
-            active = self._active(item, ActiveRun(None, spec.limit_s, Choice(), watching))
-        obstacles = rehearsal.obstacles()
+            active = self._run_test(
+                item, ActiveRun(point=None, limit_s=spec.limit_s, choice=Choice(), watch=watching)
+            )
+        obstacles = dict(rehearsal.obstacles())
         if active.error is not None:  # The rest of the test was not seen.
-            obstacles = {call: obstacle or _NOT_REHEARSED for call, obstacle in obstacles.items()}
+            for call, obstacle in obstacles.items():
+                if obstacle is None:
+                    obstacles[call] = _NOT_REHEARSED
         return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, handover_lines)
 
     def _search(self, item: pytest.Item, spec: RunSpec, guard: Guard) -> PairTracer:
+        """Run the test with a tracer that overlaps the pair. With `--pdb`, debug the first race."""
         keeps_stack = bool(getattr(item.config.option, "usepdb", False)) and not self._has_debugged
         pair = PairTracer(spec.calls, self._caches, guard, keeps_stack=keeps_stack)
 
@@ -111,7 +120,7 @@ class PairRuns:
                 self._has_debugged = True
                 _debug(item.config, quoted(spec.test.run, race_text(race)), stop)
 
-        self._active(item, ActiveRun(None, spec.limit_s, Choice(), watching))
+        self._run_test(item, ActiveRun(point=None, limit_s=spec.limit_s, choice=Choice(), watch=watching))
         if pair.own_error is not None:
             raise pair.own_error
         return pair
@@ -119,14 +128,20 @@ class PairRuns:
 
 def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:
     """Open the debugger in the paused call, at its last frame outside the client."""
-    last = entry = stopped.__traceback__
-    while entry is not None:
-        last = entry if Role.MACHINERY < PROJECT.role_of(entry.tb_frame) < Role.CLIENT else last
-        entry = entry.tb_next
-    assert last is not None
     assert stopped.__traceback__ is not None
-    last.tb_next = None
+    _cut_off_client_frames(stopped.__traceback__)
     capture = config.pluginmanager.get_plugin("capturemanager")
     with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
         config.get_terminal_writer().line(f"\n{text}\n\nB has run, and A is about to go on:")
     pytest_internals.post_mortem(stopped.__traceback__)
+
+
+def _cut_off_client_frames(traceback: TracebackType) -> None:
+    """Let the traceback end at its last frame in the test or the application."""
+    last = traceback
+    entry: TracebackType | None = traceback
+    while entry is not None:
+        if PROJECT.role_of(entry.tb_frame) not in (Role.MACHINERY, Role.CLIENT):
+            last = entry
+        entry = entry.tb_next
+    last.tb_next = None

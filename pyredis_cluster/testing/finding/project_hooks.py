@@ -20,7 +20,8 @@ class ProjectHooks:
     def pytest_collectstart(self, collector: pytest.Collector) -> None:
         """Note a file before it is imported. One with doctests, whose class differs, is no test file."""
         if type(collector) is pytest.Module:
-            PROJECT.add_test_file(str(getattr(collector, "path", None) or collector.fspath))
+            path = collector.path if hasattr(collector, "path") else collector.fspath  # pytest 6
+            PROJECT.add_test_file(str(path))
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> None:
@@ -28,4 +29,5 @@ class ProjectHooks:
         for item in session.items:
             if isinstance(item, pytest.Function):
                 PROJECT.test_names.add(item.originalname)
-                PROJECT.add_test_file(str(item.reportinfo()[0]))
+                defining_file, _, _ = item.reportinfo()
+                PROJECT.add_test_file(str(defining_file))

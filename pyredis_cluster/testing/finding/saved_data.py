@@ -42,6 +42,7 @@ class _Saver:
         proceed(session, argv)
 
     def _save_group_of(self, session: Session) -> None:
+        """Take a checkpoint of the group that has the session's server, unless it already has one."""
         for group in list(EVERYWHERE.groups):
             if group in self._checkpoints:
                 continue
@@ -57,5 +58,6 @@ class _Saver:
 
 
 def _note_keys(session: Session, entry: Entry, argv: Request) -> None:
+    """Tell the checkpoints' undo log which keys a request is about to use."""
     for key in routed_keys(session, entry, argv):
         note_use(session.call.db, key)

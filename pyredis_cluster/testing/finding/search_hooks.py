@@ -41,6 +41,8 @@ from pyredis_cluster.testing.loop_thread import SHARED
 _BUDGET: Final = 1000
 _LEAST_LIMIT_S: Final = 280.0
 """With the start and the end of pytest, that is five minutes."""
+_LIMIT_IN_SUITES: Final = 4.7
+"""The time limit for a slow suite, as a multiple of its own duration. Both limits include the suite."""
 _OUTPUT: Final = "redis_find_bugs"
 _TOOL: Final = "redis-find-bugs"
 
@@ -62,7 +64,8 @@ class SearchHooks:
         self._json_path = self._options.get(FIND_BUGS_JSON)
         self._items: dict[str, pytest.Item] = {}
         self._tests: dict[str, Test] = {}
-        self._results, self._excluded = Results(), 0
+        self._results = Results()
+        self._excluded = 0
         self._report: Report | None = None
         self._rows = FlushedRows(config)
         self._forked = ForkedTests(config, "Not searched for bugs, because they ran in a forked process:")
@@ -79,15 +82,19 @@ class SearchHooks:
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, Any, None]:
         """Record the requests of a test. One with the marker `redis_faults` has its own runs."""
         is_excluded = item.get_closest_marker(NO_SEARCH) is not None
-        self._excluded += is_excluded and self._runner.current is None
-        if is_excluded or self._runner.current is not None or self._forked.is_in_child:
+        has_injector = self._runner.current is not None  # The search or the marker is running this test.
+        if is_excluded and not has_injector:
+            self._excluded += 1
+        if is_excluded or has_injector or self._forked.is_in_child:
             yield
             return
         with injector_in_place(None, self._request.choice, finds_lines=True) as injector:
             yield
-        if (run := injector.record()).requests:
+        run = injector.record()
+        if run.requests:
+            allows_pairs = item.get_closest_marker(NO_PAIRS) is None
             self._items[item.nodeid] = item
-            self._tests[item.nodeid] = Test(item.nodeid, run, not item.get_closest_marker(NO_PAIRS))
+            self._tests[item.nodeid] = Test(item.nodeid, run, allows_pairs)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Leave out tests that do not pass."""
@@ -120,12 +127,24 @@ class SearchHooks:
             failure = Failure.of(error)
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
+    def _time_budget(self, suite_s: float) -> TimeBudget:
+        """The time for the search, after a suite that took `suite_s`. A fault budget lifts the limit."""
+        request = self._request
+        if request.has_budget:
+            return TimeBudget(request.choice, math.inf, is_hurried=False)
+        total_s = max(_LEAST_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
+        return TimeBudget(request.choice, request.stretched(total_s - suite_s), is_hurried=True)
+
     def _search(self, suite_s: float) -> None:
-        request, is_limited = self._request, not self._request.has_budget
-        limit_s = max(_LEAST_LIMIT_S, 4.7 * suite_s) - suite_s if is_limited else math.inf
-        time = TimeBudget(request.choice, request.stretched(limit_s), is_hurried=is_limited)
-        search = Search(list(self._tests.values()), request, time)
-        runs = SearchRuns(self._runner, self._items, request, allowed_errors_of(self._options), self._rows)
+        """Search the recorded tests. After Ctrl-C or an internal error, the results so far are kept."""
+        search = Search(list(self._tests.values()), self._request, self._time_budget(suite_s))
+        runs = SearchRuns(
+            self._runner,
+            self._items,
+            self._request,
+            allowed=allowed_errors_of(self._options),
+            rows=self._rows,
+        )
         self._runner.hides_reports = True
         self._results = search.results
         if terminal := self._config.pluginmanager.get_plugin("terminalreporter"):
@@ -158,21 +177,24 @@ class SearchHooks:
         self._results.not_passed += len(self._items) - len(self._tests)
         if hasattr(config, "workeroutput"):
             config.workeroutput[_OUTPUT] = self._results.export()
-        elif session.exitstatus <= pytest.ExitCode.TESTS_FAILED and not config.option.collectonly:
-            is_verbose = getattr(config.option, "verbose", 0) > 0
-            self._report = Report(
-                self._results,
-                self._replay,
-                for_run=False,
-                strict_option=self._request.strict_option,
-                is_verbose=is_verbose,
-            )
-            self._report.save(self._json_path, self._request.baseline)
-            Failures(_TOOL, self._report.failures).add_to_junit(config)
-            if self._results.is_interrupted:
-                session.exitstatus = pytest.ExitCode.INTERRUPTED
-            elif self._report.failures:
-                session.exitstatus = pytest.ExitCode.TESTS_FAILED
+            return
+        has_finished = session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
+        if not has_finished or config.option.collectonly:
+            return
+        is_verbose = getattr(config.option, "verbose", 0) > 0
+        self._report = Report(
+            self._results,
+            self._replay,
+            for_run=False,
+            strict_option=self._request.strict_option,
+            is_verbose=is_verbose,
+        )
+        self._report.save(self._json_path, self._request.baseline)
+        Failures(_TOOL, self._report.failures).add_to_junit(config)
+        if self._results.is_interrupted:
+            session.exitstatus = pytest.ExitCode.INTERRUPTED
+        elif self._report.failures:
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def _replay(self, matched: MatchedRun) -> str:
         return replay_command(
@@ -190,7 +212,10 @@ class SearchHooks:
 
 @contextlib.contextmanager
 def _without_warnings() -> Iterator[None]:
-    """Faults leave sockets, tasks and dead threads behind, whose warnings a project may treat as errors."""
+    """A context that hides warnings, and the uncaught exceptions of threads and finalizers.
+
+    Faults leave sockets, tasks and dead threads behind, whose warnings a project may treat as errors.
+    """
     with warnings.catch_warnings(), pytest.MonkeyPatch.context() as patches:
         warnings.simplefilter("ignore")
         patches.setattr(sys, "unraisablehook", lambda _: None)

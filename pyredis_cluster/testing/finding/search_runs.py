@@ -50,11 +50,13 @@ class SearchRuns:
         allowed: AllowedErrors,
         rows: FlushedRows,
     ) -> None:
-        self._runner, self._items, self._allowed = runner, items, allowed
+        self._runner = runner
+        self._items = items
+        self._allowed = allowed
         self._rows = rows
         self._latest: pytest.Item | None = None
         self._choice = request.choice
-        self._pairs = PairRuns(self._active, request.caches)
+        self._pairs = PairRuns(self._run_with_retry, request.caches)
         self._recovered: set[object] = set()
         """The functions and faults after which a second call has worked."""
 
@@ -80,17 +82,22 @@ class SearchRuns:
         """End the latest test's fixtures that `node` does not share. The suite has reported their errors."""
         if self._latest is None:
             return
-        limited = self._runner.limiting_fixtures(self._latest, ActiveRun(None, 0, self._choice))
+        # With a limit of 0 for the run, the fixtures get their minimum limit.
+        teardown = ActiveRun(point=None, limit_s=0, choice=self._choice)
+        limited = self._runner.limiting_fixtures(self._latest, teardown)
         with contextlib.suppress(Exception, pytest.fail.Exception, pytest.skip.Exception), limited:
             pytest_internals.tear_down_except(node.session, node)
 
     def _run(self, item: pytest.Item, spec: RunSpec) -> Run:
+        """Run the test under the tracer, with the fault of `spec` if it has one. Returns the record."""
         options = {"finds_lines": True, "is_detailed": True, "is_follow_up": spec.is_follow_up}
         runs: list[Run] = []
         watch = partial(self._watching, item, spec, runs)
-        active = self._active(item, ActiveRun(spec.point, spec.limit_s, self._choice, watch, options))
+        active = self._run_with_retry(
+            item, ActiveRun(spec.point, spec.limit_s, self._choice, watch=watch, options=options)
+        )
         run = active.run
-        if len(active.reports) < 3 and active.error is not None:
+        if not active.was_called and active.error is not None:
             run = _of_failed_setup(spec, active.error)
         elif runs:
             run = replace(runs[-1], injection=run.injection)
@@ -100,14 +107,16 @@ class SearchRuns:
             gc.collect()
         return run
 
-    def _active(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
-        self._attempt_once(item, active)
+    def _run_with_retry(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
+        """Run the test. A run without a fault gets a second try if its setup times out."""
+        self._run_once(item, active)
         has_stalled_in_setup = active.injector is None and isinstance(active.error, TookTooLong)
         if has_stalled_in_setup and active.point is None:  # One stall must not exclude the whole test.
-            return self._attempt_once(item, replace(active, error=None))
+            return self._run_once(item, replace(active, error=None))
         return active
 
-    def _attempt_once(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
+    def _run_once(self, item: pytest.Item, active: ActiveRun) -> ActiveRun:
+        """Restore the SQL rows, run the test, and clean up. Raises any internal error of the injector."""
         self._rows.restore(item)
         injector = self._runner.run(item, active).injector
         for framework in frameworks.in_use():
@@ -125,33 +134,60 @@ class SearchRuns:
         injector: Injector,
         error_of: Callable[[], BaseException | None],
     ) -> Iterator[None]:
-        """A context for the call of a test, which adds to `runs` while the fixtures and the fault last."""
-        is_undone = bool(spec.point or spec.is_follow_up)
-        groups = [each for each in list(EVERYWHERE.groups) if SHARED.runs(each.surroundings.real_loop)]
-        earlier = [SHARED.call(Checkpoint, group.deployment) for group in groups * is_undone]
+        """A context that traces the call of a test, and then checks whether its clients have recovered.
+
+        The record is appended to `runs` while the fixtures and the fault last. If the test is called a
+        second time, a fuller record follows.
+        """
+        may_call_again = spec.point is not None or spec.is_follow_up
+        checkpoints = _take_checkpoints() if may_call_again else []
         injector.tracer = Tracer(partial(_end_outage, injector))
         with without_backoff(injector):
             with injector.tracer.tracing():
                 yield
-            run, error = injector.record(), error_of()
+            run = injector.record()
+            error = error_of()
             if isinstance(error, KeyboardInterrupt | pytest.exit.Exception):
                 return
             if error is not None and not isinstance(error, pytest.skip.Exception):
                 run = run.failed_with(error, self._allowed)
             runs.append(run)
-            # Servers that the test starts itself have stopped, and so have their clients.
-            if not earlier or injector.deployment not in (None, *(each.deployment for each in earlier)):
+            if not _can_restore_servers(injector, checkpoints):
                 return
-            subject = spec.point and run.hit and (spec.point.fault, run.hit.caller.function or run.hit.shape)
-            is_checked = _needs_second_call(spec, run) and subject not in self._recovered
-            if is_checked or spec.is_follow_up:
+            subject = _fault_and_function(spec, run)
+            calls_again = _needs_second_call(spec, run) and subject not in self._recovered
+            if calls_again or spec.is_follow_up:
                 injector.cut_short(only_passing=True)
                 SHARED.run(injector.subside())
-            if is_checked:
-                relapse = _relapse_of(item, earlier, spec)
+            if calls_again:
+                relapse = _relapse_of(item, checkpoints, spec)
                 runs.append(replace(run, second_call=injector.second_call(relapse)))
-                if subject and relapse is None:
+                if subject is not None and relapse is None:
                     self._recovered.add(subject)
+
+
+def _take_checkpoints() -> list[Checkpoint]:
+    """Save the data of each group of servers that runs in the background thread."""
+    groups = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
+    return [SHARED.call(Checkpoint, group.deployment) for group in groups]
+
+
+def _can_restore_servers(injector: Injector, checkpoints: list[Checkpoint]) -> bool:
+    """Whether the run's servers have a checkpoint. Servers that the test itself started have stopped."""
+    if not checkpoints:
+        return False
+    if injector.deployment is None:
+        return True
+    return injector.deployment in [checkpoint.deployment for checkpoint in checkpoints]
+
+
+def _fault_and_function(spec: RunSpec, run: Run) -> tuple[Fault, object] | None:
+    """The fault and the function that it hit, or else the shape of that request. None without a hit."""
+    if spec.point is None or run.hit is None:
+        return None
+    if run.hit.caller.function:
+        return spec.point.fault, run.hit.caller.function
+    return spec.point.fault, run.hit.shape
 
 
 def _of_failed_setup(spec: RunSpec, error: BaseException) -> Run:
@@ -177,16 +213,22 @@ def _end_outage(injector: Injector) -> None:
 
 def _needs_second_call(spec: RunSpec, run: Run) -> bool:
     """Whether the test is called again, to see whether its clients work after a connection error."""
-    if run.failure is None or spec.is_follow_up:
-        return spec.is_follow_up and spec.point is None and run.failure is None
-    return bool(run.hit and not run.failure.is_endless and (run.breaks or run.failure.is_of_connection))
+    if spec.is_follow_up:
+        # A control run shows whether the test can pass twice at all.
+        return spec.point is None and run.failure is None
+    if run.hit is None or run.failure is None or run.failure.is_endless:
+        return False
+    return bool(run.breaks) or run.failure.is_of_connection
 
 
-def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], spec: RunSpec) -> Failure | None:
-    """Call the test with the data and the client objects of its first call. Returns its last failure."""
+def _relapse_of(item: pytest.Item, checkpoints: list[Checkpoint], spec: RunSpec) -> Failure | None:
+    """Call the test with the data and the client objects of its first call.
+
+    A connection error gets one more try. Returns the last failure, or None if the test passes.
+    """
     for _ in range(_CALLS_AFTER_FAULT):
-        for data in earlier:
-            SHARED.call(data.restore)
+        for checkpoint in checkpoints:
+            SHARED.call(checkpoint.restore)
         left_s = max(spec.end_s - real_time.monotonic(), 0)
         try:
             with ended_after(min(spec.limit_s, left_s), lambda text: None):
@@ -203,6 +245,6 @@ def _relapse_of(item: pytest.Item, earlier: list[Checkpoint], spec: RunSpec) -> 
 def _is_ours(error: BaseException) -> bool:
     """Whether one of our own fixtures has failed."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    return "pyredis_cluster" in map(package_of, frames) and not any(
-        PROJECT.file_of(x).is_users for x in frames
-    )
+    if any(PROJECT.file_of(frame).is_users for frame in frames):
+        return False
+    return any(package_of(frame) == "pyredis_cluster" for frame in frames)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, Final
 
-from pyredis_cluster.finders.callers import line_of
+from pyredis_cluster.finders.project import PROJECT
 from pyredis_cluster.finders.record.failures import TookTooLong
 
 if sys.platform == "win32":
@@ -21,6 +21,8 @@ else:
 _AGAIN_S: Final = 0.5
 _LEAST_S: Final = 0.1
 """An earlier signal could arrive before the context has been entered."""
+_PLAIN_SIGNALS: Final = 2
+"""A test that survives this many signals catches even BaseException, and is stopped by a trace function."""
 _PLUMBING: Final = (__name__, "contextlib", "pluggy", "_pytest.fixtures", "_pytest.runner")
 """The modules in which an exception would skip the end of a `with` block, a hook or a fixture."""
 
@@ -30,9 +32,10 @@ class FixtureTookTooLongError(TookTooLong, Exception):
 
 
 def _wait_for_limit(is_over: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
+    """Wait until the run is over, or `limit_s` plus the excused time (at most twice that) has passed."""
     granted_s = 0.0
     wait_s = max(limit_s, _LEAST_S)
-    while wait_s >= _LEAST_S and not is_over.wait(wait_s):
+    while wait_s >= _LEAST_S and not is_over.wait(min(wait_s, threading.TIMEOUT_MAX)):
         wait_s = min(excused_s(), 2 * limit_s) - granted_s
         granted_s += wait_s
 
@@ -50,57 +53,84 @@ def ended_after(
     `late` is called once, in another thread, with the text of the error. There is no limit in other threads.
     The time that `excused_s` returns does not count, up to twice the limit.
     """
-    main = threading.main_thread()
-    if limit_s is None or threading.current_thread() is not main or signal.getsignal(_SIGNAL) is None:
+    if limit_s is None or not _can_handle_signal():
         yield
         return
-    is_over, text, tracer = threading.Event(), f"the run has not ended within {limit_s:.3g} s", sys.gettrace()
-    count, last_event = 0, ""
-
-    def watch() -> None:
-        nonlocal count
-        _wait_for_limit(is_over, limit_s, excused_s)
-        while not is_over.is_set():
-            count += 1
-            if hasattr(signal, "pthread_kill") and main.ident is not None:
-                signal.pthread_kill(main.ident, _SIGNAL)
-            else:
-                signal.raise_signal(_SIGNAL)
-            if count == 1:
-                late(text)
-            is_over.wait(_AGAIN_S)
-
-    def raise_when_caught(frame: FrameType, event: str, argument: object) -> Any:
-        nonlocal last_event
-        # An exception at the start of an `except` clause would stay the context of all later ones.
-        is_past = event == last_event == "line" and not isinstance(sys.exception(), TookTooLong)
-        last_event = event
-        if is_past and not is_over.is_set():
-            raise error(text)
-        return raise_when_caught
-
-    def interrupted(number: int, frame: FrameType | None) -> None:
-        if not count or is_over.is_set() or frame is None:
-            return
-        if str(frame.f_globals.get("__name__")).startswith(_PLUMBING):
-            return
-        if count > 2:
-            # A loop catches even BaseException. Raise once more at the first line after its `except` clause.
-            sys.settrace(lambda *_: None)
-            while frame is not None:
-                if line_of([(frame, 0)]):
-                    frame.f_trace = raise_when_caught
-                frame = frame.f_back
-        raise error(text)
-
-    watcher = threading.Thread(target=watch, name="pyredis-cluster time limit", daemon=True)
-    before = signal.signal(_SIGNAL, interrupted)
+    alarm = _Alarm(limit_s, error)
+    watcher = threading.Thread(
+        target=alarm.watch, args=(late, excused_s), name="pyredis-cluster time limit", daemon=True
+    )
+    previous_tracer = sys.gettrace()
+    previous_handler = signal.signal(_SIGNAL, alarm.handle_signal)
     watcher.start()
     try:
         yield
     finally:
-        is_over.set()
+        alarm.is_over.set()
         watcher.join()
-        signal.signal(_SIGNAL, before)
-        if count > 2:
-            sys.settrace(tracer)
+        signal.signal(_SIGNAL, previous_handler)
+        if alarm.signal_count > _PLAIN_SIGNALS:
+            sys.settrace(previous_tracer)
+
+
+def _can_handle_signal() -> bool:
+    """Whether this thread may set the signal's handler. One that C code has set could not be restored."""
+    return threading.current_thread() is threading.main_thread() and signal.getsignal(_SIGNAL) is not None
+
+
+def _signal_main_thread() -> None:
+    thread_id = threading.main_thread().ident
+    if hasattr(signal, "pthread_kill") and thread_id is not None:
+        signal.pthread_kill(thread_id, _SIGNAL)
+    else:
+        signal.raise_signal(_SIGNAL)
+
+
+class _Alarm:
+    """Raises `error` in the main thread after `limit_s`, repeatedly, until `is_over` is set."""
+
+    def __init__(self, limit_s: float, error: type[TookTooLong]) -> None:
+        self._limit_s = limit_s
+        self._error = error
+        self._text = f"the run has not ended within {limit_s:.3g} s"
+        self._last_event = ""
+        self.is_over = threading.Event()
+        self.signal_count = 0
+
+    def watch(self, late: Callable[[str], object], excused_s: Callable[[], float]) -> None:
+        """In another thread, wait for the limit, and then send signals. `late` is called after the first."""
+        _wait_for_limit(self.is_over, self._limit_s, excused_s)
+        while not self.is_over.is_set():
+            self.signal_count += 1
+            _signal_main_thread()
+            if self.signal_count == 1:
+                late(self._text)
+            self.is_over.wait(_AGAIN_S)
+
+    def handle_signal(self, number: int, frame: FrameType | None) -> None:
+        """Raise the error in the interrupted code, if the signal is ours and it is safe to raise there."""
+        if self.signal_count == 0 or self.is_over.is_set() or frame is None:
+            return
+        if str(frame.f_globals.get("__name__")).startswith(_PLUMBING):
+            return
+        if self.signal_count > _PLAIN_SIGNALS:
+            self._trace_user_frames(frame)
+        raise self._error(self._text)
+
+    def _trace_user_frames(self, frame: FrameType | None) -> None:
+        """Set `_raise_after_except` as the trace function of the user's code on this stack."""
+        sys.settrace(lambda *_: None)  # Without a global trace function, Python calls none of a frame.
+        while frame is not None:
+            if PROJECT.file_of(frame).is_users:
+                frame.f_trace = self._raise_after_except
+            frame = frame.f_back
+
+    def _raise_after_except(self, frame: FrameType, event: str, argument: object) -> Any:
+        """A trace function that raises the error again, once the clause that caught it has ended."""
+        # An exception at the start of an `except` clause would stay the context of all later ones.
+        follows_line = event == "line" and self._last_event == "line"
+        is_in_except_clause = isinstance(sys.exception(), TookTooLong)
+        self._last_event = event
+        if follows_line and not is_in_except_clause and not self.is_over.is_set():
+            raise self._error(self._text)
+        return self._raise_after_except
