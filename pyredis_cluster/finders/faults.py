@@ -1,8 +1,9 @@
-"""The faults that can be injected, each declared with all its properties."""
+"""The names, texts and traits of the faults. `inject/kinds.py` says when each applies and what it does."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
@@ -68,114 +69,153 @@ _DERIVED: Final = Trait.OF_SEARCH | Trait.OF_CALL | Trait.DERIVED
 _DOWN: Final = Trait.OF_NODES | Trait.ANY_TIME | Trait.CUTS
 
 
+@dataclass(frozen=True, kw_only=True)
+class Description:
+    """The properties of a fault that options, rules and reports use."""
+
+    text: str
+    """The fault in a report. `{}` stands for the request, and `{when}` for a `When`."""
+    traits: Trait = Trait.NONE
+    advice: str = ""
+    """Shown for a failure whose cause no rule names."""
+    need: Need | None = None
+    kind: str | None = None
+    """The name in options, if several faults share it. The default is the member's name in lower case."""
+
+
 class Fault(Enum):
-    """A fault. In its `text`, `{}` stands for the request and `{when}` for a `When`.
+    """A fault. Unless it has the trait `OF_CALL`, it needs a declaration in `inject/kinds.py`."""
 
-    `advice` is shown for a failure whose cause no rule names.
-    """
+    LOST_REQUEST = Description(
+        text="{} is lost before it runs",
+        traits=Trait.DEFAULT | Trait.CUTS,
+        advice=BROKEN,
+    )
+    LOST_REPLY = Description(
+        text="the reply to {} is lost",
+        traits=Trait.DEFAULT | Trait.CUTS | Trait.UNANSWERED,
+        advice="The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
+    )
+    LOST_WRITE = Description(
+        text="{} is acknowledged, but the primary dies before a replica has it",
+        traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
+        advice="Send WAIT on the connection of the write, and repeat both if no replica has it.",
+        need=_SUCCESSOR,
+    )
+    KILL = Description(
+        text="the primary dies just before {} and is replaced",
+        traits=Trait.DEFAULT | Trait.OF_NODES | Trait.CUTS,
+        advice=_NEW_PRIMARY,
+        need=_SUCCESSOR,
+    )
+    FAILOVER = Description(
+        text="a planned failover comes just before {}",
+        traits=Trait.DEFAULT | Trait.OF_NODES,
+        advice=_NEW_PRIMARY,
+        need=_SUCCESSOR,
+    )
+    RESHARD_HALF = Description(
+        text="the slot of {} is half-way to another node",
+        traits=Trait.DEFAULT | Trait.OF_NODES,
+        advice=_REDIRECT,
+        need=_SLOT,
+        kind="reshard",
+    )
+    RESHARD_MOVED = Description(
+        text="the slot of {} has just moved",
+        traits=Trait.DEFAULT | Trait.OF_NODES,
+        advice=_REDIRECT,
+        need=_SLOT,
+        kind="reshard",
+    )
+    STALE_READ = Description(
+        text="{} is answered by a replica that is behind",
+        traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
+        advice="Read your own writes from the primary.",
+        need=Need("a client that reads its writes from a replica"),
+    )
+    SCRIPT_FLUSH = Description(
+        text="the server loses its scripts just before {} as in a restart or failover",
+        traits=Trait.OF_SEARCH | Trait.REFUSES,
+        advice="After NOSCRIPT, load the script again or send it with EVAL.",
+        need=Need("a request with EVALSHA"),
+    )
+    RESTART = Description(
+        text="the server restarts {when} {}",
+        traits=_DOWN,
+        advice=BROKEN,
+    )
+    OUTAGE = Description(
+        text="an outage begins {when} {}",
+        traits=_DOWN | Trait.SLOW | Trait.TIMED,
+        advice="Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
+    )
+    DEAD = Description(
+        text="the primary dies for good {when} {}",
+        traits=_DOWN,
+        advice=_NEW_PRIMARY,
+        need=_SUCCESSOR,
+    )
+    FROZEN = Description(
+        text="the primary and its port fall silent for good {when} {}",
+        traits=_DOWN | Trait.SILENT | Trait.SLOW,
+        advice=_NEW_PRIMARY,
+        need=_SUCCESSOR,
+    )
+    BLACK_HOLE = Description(
+        text="the connection falls silent {when} {}",
+        traits=Trait.ANY_TIME | Trait.CUTS | Trait.SILENT | Trait.SLOW,
+        advice="Close a connection after a timeout. " + BROKEN,
+    )
+    LATE_REPLY = Description(
+        text="the reply to {} comes late",
+        traits=Trait.UNANSWERED | Trait.SLOW | Trait.TIMED,
+        advice="Close a connection whose reply you no longer wait for.",
+    )
+    READONLY = Description(
+        text="the endpoint moves just before {} and the connection stays on the old primary",
+        traits=Trait.OF_NODES | Trait.REFUSES,
+        advice="Close the connection after READONLY, and try again.",
+        need=_ENDPOINT,
+    )
+    EXPIRY = Description(
+        text="a key expires just before {}",
+        advice="Do not check first and act later: use one command, MULTI or a script.",
+        need=Need("a request for a key with a TTL"),
+    )
+    RACE = Description(
+        text="{} waits until another connection has used its key",
+        traits=Trait.SLOW,
+        advice="Use INCR, SET NX, WATCH or a script instead of GET and SET.",
+        need=Need("two connections that use one key"),
+    )
+    REORDERED = Description(
+        text="the reply to {} has another order, or other pages",
+        advice="Sort. Scan until the cursor is 0, and collect into a set.",
+        need=Need("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
+    )
+    CONCURRENT_CALL = Description(
+        text="the call that begins with {} overlaps with another call",
+        traits=Trait.OF_SEARCH | Trait.OF_CALL,
+        need=Need("a pytest test with a call that reads a key and then sends another request"),
+    )
+    APP_CRASH = Description(
+        text="the application dies just before {}",
+        traits=_DERIVED,
+        need=Need("a call with two writes"),
+    )
+    NO_FAULT = Description(
+        text="{} runs without any fault",
+        traits=_DERIVED,
+        need=Need("a SET of a key with a TTL"),
+    )
 
-    LOST_REQUEST = "{} is lost before it runs", Trait.DEFAULT | Trait.CUTS, BROKEN
-    LOST_REPLY = (
-        "the reply to {} is lost",
-        Trait.DEFAULT | Trait.CUTS | Trait.UNANSWERED,
-        "The request may have run, and a repetition gets another reply. " + IDEMPOTENT,
-    )
-    LOST_WRITE = (
-        "{} is acknowledged, but the primary dies before a replica has it",
-        Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
-        "Send WAIT on the connection of the write, and repeat both if no replica has it.",
-        _SUCCESSOR,
-    )
-    KILL = (
-        "the primary dies just before {} and is replaced",
-        Trait.DEFAULT | Trait.OF_NODES | Trait.CUTS,
-        _NEW_PRIMARY,
-        _SUCCESSOR,
-    )
-    FAILOVER = (
-        "a planned failover comes just before {}",
-        Trait.DEFAULT | Trait.OF_NODES,
-        _NEW_PRIMARY,
-        _SUCCESSOR,
-    )
-    RESHARD_HALF = (
-        "the slot of {} is half-way to another node",
-        Trait.DEFAULT | Trait.OF_NODES,
-        _REDIRECT,
-        _SLOT,
-    )
-    RESHARD_MOVED = "the slot of {} has just moved", Trait.DEFAULT | Trait.OF_NODES, _REDIRECT, _SLOT
-    STALE_READ = (
-        "{} is answered by a replica that is behind",
-        Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
-        "Read your own writes from the primary.",
-        Need("a client that reads its writes from a replica"),
-    )
-    SCRIPT_FLUSH = (
-        "the server loses its scripts just before {} as in a restart or failover",
-        Trait.OF_SEARCH | Trait.REFUSES,
-        "After NOSCRIPT, load the script again or send it with EVAL.",
-        Need("a request with EVALSHA"),
-    )
-    RESTART = "the server restarts {when} {}", _DOWN, BROKEN
-    OUTAGE = (
-        "an outage begins {when} {}",
-        _DOWN | Trait.SLOW | Trait.TIMED,
-        "Retry for longer, in a worker forever. Treat LOADING like a lost connection.",
-    )
-    DEAD = "the primary dies for good {when} {}", _DOWN, _NEW_PRIMARY, _SUCCESSOR
-    FROZEN = (
-        "the primary and its port fall silent for good {when} {}",
-        _DOWN | Trait.SILENT | Trait.SLOW,
-        _NEW_PRIMARY,
-        _SUCCESSOR,
-    )
-    BLACK_HOLE = (
-        "the connection falls silent {when} {}",
-        Trait.ANY_TIME | Trait.CUTS | Trait.SILENT | Trait.SLOW,
-        "Close a connection after a timeout. " + BROKEN,
-    )
-    LATE_REPLY = (
-        "the reply to {} comes late",
-        Trait.UNANSWERED | Trait.SLOW | Trait.TIMED,
-        "Close a connection whose reply you no longer wait for.",
-    )
-    READONLY = (
-        "the endpoint moves just before {} and the connection stays on the old primary",
-        Trait.OF_NODES | Trait.REFUSES,
-        "Close the connection after READONLY, and try again.",
-        _ENDPOINT,
-    )
-    EXPIRY = (
-        "a key expires just before {}",
-        Trait.NONE,
-        "Do not check first and act later: use one command, MULTI or a script.",
-        Need("a request for a key with a TTL"),
-    )
-    RACE = (
-        "{} waits until another connection has used its key",
-        Trait.SLOW,
-        "Use INCR, SET NX, WATCH or a script instead of GET and SET.",
-        Need("two connections that use one key"),
-    )
-    REORDERED = (
-        "the reply to {} has another order, or other pages",
-        Trait.NONE,
-        "Sort. Scan until the cursor is 0, and collect into a set.",
-        Need("a request such as HGETALL, SMEMBERS, KEYS or SCAN"),
-    )
-    CONCURRENT_CALL = (
-        "the call that begins with {} overlaps with another call",
-        Trait.OF_SEARCH | Trait.OF_CALL,
-        "",
-        Need("a pytest test with a call that reads a key and then sends another request"),
-    )
-    APP_CRASH = "the application dies just before {}", _DERIVED, "", Need("a call with two writes")
-    NO_FAULT = "{} runs without any fault", _DERIVED, "", Need("a SET of a key with a TTL")
-
-    def __init__(self, text: str, traits: Trait, advice: str, need: Need | None = None) -> None:
-        self.text, self.advice, self.need, self._traits = text, advice, need, traits
-        self.kind: str = "reshard" if self.name.startswith("RESHARD") else self.name.lower()
+    def __init__(self, description: Description) -> None:
+        self.text = description.text
+        self.advice = description.advice
+        self.need = description.need
+        self._traits = description.traits
+        self.kind: str = self.name.lower() if description.kind is None else description.kind
         """The name of the fault in options."""
 
     def has(self, trait: Trait) -> bool:
@@ -219,11 +259,20 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
             raise ValueError(
                 f"there is no kind of fault {kind!r}; choose from {', '.join(ALL_KINDS)}, or all"
             )
-    return ALL_KINDS if "all" in kinds else kinds or KINDS
+    if "all" in kinds:
+        return ALL_KINDS
+    if not kinds:
+        return KINDS
+    return kinds
 
 
 def search_kinds(names: Sequence[str]) -> tuple[str, ...]:
     """The kinds that these names choose for a search. Raises ValueError for an unknown name."""
     checked_kinds(name for name in names if name not in SEARCH_KINDS)
-    every, opt_in = (*ALL_KINDS, *SEARCH_KINDS), kinds_with(Trait.OPT_IN)
-    return every if "all" in names else tuple(names or (kind for kind in every if kind not in opt_in))
+    every_kind = (*ALL_KINDS, *SEARCH_KINDS)
+    if "all" in names:
+        return every_kind
+    if names:
+        return tuple(names)
+    opt_in = kinds_with(Trait.OPT_IN)
+    return tuple(kind for kind in every_kind if kind not in opt_in)

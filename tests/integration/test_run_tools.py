@@ -166,8 +166,8 @@ for line in ["SET job 1", *["GET other"] * {between}, "EXPIRE job 60"]:
 def test_a_bug_of_ours_keeps_what_was_found(tmp_path, tool):
     broken = """
 from pyredis_cluster.cli.main import main
-from pyredis_cluster.finders.inject.active_fault import ActiveFault
-ActiveFault._late_reply = lambda strike: {}["bug"]
+from pyredis_cluster.finders.inject.kinds import LateReply
+LateReply.cause = lambda self, active: {}["bug"]
 raise SystemExit(main())
 """
     options = ("run", "--standalone", tool, "--fault-kinds", "lost_reply,late_reply")

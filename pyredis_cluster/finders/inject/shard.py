@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cluster import wire
@@ -15,19 +15,15 @@ from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.node import driver_of
 from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
 from pyredis_cluster.deployment.waiting import until
-from pyredis_cluster.finders.faults import Fault
-from pyredis_cluster.finders.inject.reordering import can_reorder
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import MissingError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cluster.node import KnownNode
     from pyredis_cluster.deployment.node import LocalNode
     from pyredis_cluster.deployment.readiness import State
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
-    from pyredis_cluster.finders.record.arrival import Arrival
 
 _STEP_S: Final = 0.1
 _MOST_STEPS: Final = 3000
@@ -50,61 +46,62 @@ class Shard:
         assert deployment.place.clock is not None
         self._clock = deployment.place.clock
         self._is_cluster = node.server.cluster is not None
-        self._replicas = [each for each in self._running() if follows(each, node)]
+        self._replicas = [other for other in self._running() if follows(other, node)]
+        self._primary_count = len(self._primaries())
+        """The number of cluster primaries when the request arrived; 0 without a cluster."""
         self._holds: list[tuple[NodeFaults, int]] = []
+        """For each paused replica, its faults and the number of the fault that pauses it."""
 
     def _running(self) -> list[LocalNode]:
         return self.deployment.running
 
     def _primaries(self) -> list[LocalNode]:
-        return [each for each in self._running() if each.server.cluster and not driver_of(each).is_replica]
+        return [node for node in self._running() if node.server.cluster and not driver_of(node).is_replica]
 
     def _sentinels(self) -> list[LocalNode]:
-        return [each for each in self._running() if each.server.sentinel is not None]
+        return [node for node in self._running() if node.server.sentinel is not None]
 
-    def possible_faults(self, arrival: Arrival) -> Iterator[Fault]:
-        """Yield the faults that a request and this topology allow."""
-        yield from self._faults_of_topology(arrival.keys)
-        yield from (Fault.RESTART, Fault.OUTAGE, Fault.BLACK_HOLE)
-        if can_reorder(arrival.entry, arrival.argv):
-            yield Fault.REORDERED
-        if self._leaves_behind(arrival.session):
-            yield Fault.READONLY
-        if not arrival.is_queued:
-            yield from (Fault.LATE_REPLY, Fault.RACE)
-            if arrival.entry.command.name.startswith("evalsha"):
-                yield Fault.SCRIPT_FLUSH
-            if arrival.expiry_ms is not None and not self.node.is_replica:
-                yield Fault.EXPIRY
+    def _is_primary(self) -> bool:
+        return self.node.server.replication_roles.primary is None
 
-    def _faults_of_topology(self, keys: Sequence[bytes]) -> Iterator[Fault]:
-        yield from (Fault.LOST_REQUEST, Fault.LOST_REPLY)
-        if any(follows(self.node, each) for each in self._running()):
-            yield Fault.STALE_READ
-        if self.node.server.replication_roles.primary is not None:
-            return
-        primary_count = len(self._primaries())
-        is_watched = not self._is_cluster and bool(self._sentinels() or self.deployment.endpoint)
-        is_replaced = bool(self._replicas) and (primary_count >= _LEAST_VOTERS or is_watched)
-        if is_replaced:
-            yield from (Fault.LOST_WRITE, Fault.KILL, Fault.DEAD, Fault.FROZEN)
-        elif not self._replicas and not self._is_cluster and self.node.server.config.flag("appendonly"):
-            yield Fault.KILL
-        if self._replicas and (self._is_cluster or is_watched):
-            yield Fault.FAILOVER
-        if keys and primary_count > 1 and self._owns(key_slot(keys[0])):
-            yield from (Fault.RESHARD_HALF, Fault.RESHARD_MOVED)
+    def follows_running_primary(self) -> bool:
+        """Whether the node is a replica of a running node."""
+        return any(follows(self.node, other) for other in self._running())
 
-    def _leaves_behind(self, session: Session) -> bool:
-        """Whether a client would stay on this node if the endpoint moved. Sentinels close all clients."""
-        endpoint = self.deployment.endpoint
-        if endpoint is None or self._is_cluster or self._sentinels() or not self._replicas:
+    def can_fail_over(self) -> bool:
+        """Whether the node is a primary with a replica that a cluster, sentinel or endpoint can promote."""
+        if not self._replicas or not self._is_primary():
             return False
-        return endpoint.old_connections == "keep" and session.local_address.endswith(f":{endpoint.port}")
+        return self._is_cluster or self.deployment.endpoint is not None or bool(self._sentinels())
 
-    def _owns(self, slot: int) -> bool:
+    def is_replaced_on_death(self) -> bool:
+        """Whether a replica takes over automatically if the node dies."""
+        if not self.can_fail_over():
+            return False
+        return not self._is_cluster or self._primary_count >= _LEAST_VOTERS
+
+    def is_standalone_with_aof(self) -> bool:
+        """Whether the node is a single server that gets its data back from an AOF after a kill."""
+        if self._replicas or self._is_cluster or not self._is_primary():
+            return False
+        return self.node.server.config.flag("appendonly")
+
+    def can_migrate(self, key: bytes) -> bool:
+        """Whether the node owns the slot of a key, and its cluster has another primary to take that slot."""
+        if self._primary_count < 2 or not self._is_primary():
+            return False
         state = driver_of(self.node).core.state
-        return state.slots[slot] is state.myself
+        return state.slots[key_slot(key)] is state.myself
+
+    def leaves_behind(self, session: Session) -> bool:
+        """Whether a client would stay on this node if the endpoint moved to a replica."""
+        endpoint = self.deployment.endpoint
+        if endpoint is None or self._is_cluster or not self._replicas:
+            return False
+        if self._sentinels():  # They close all clients of a demoted primary.
+            return False
+        uses_endpoint = session.local_address.endswith(f":{endpoint.port}")
+        return uses_endpoint and endpoint.old_connections == "keep"
 
     def note(self, kind: str, **fields: str | int) -> None:
         """Add an event of the node to the timeline."""
@@ -139,7 +136,8 @@ class Shard:
 
         def expire(server: ServerState) -> None:
             for db in server.keyspace.databases:
-                for key in [key for key, due_ms in db.expires.items() if due_ms <= when_ms]:
+                due_keys = [key for key, due_ms in db.expires.items() if due_ms <= when_ms]
+                for key in due_keys:
                     db.expire(key)
                     server.settle_alone()
 
@@ -180,12 +178,13 @@ class Shard:
 
     def _demote(self, *, closes_clients: bool = True) -> None:
         """Make the node a replica of its successor. A sentinel sends the same, but many seconds later."""
-        successor = next((each for each in self._replicas if each.is_up and not each.is_replica), None)
+        successor = next((node for node in self._replicas if node.is_up and not node.is_replica), None)
         if successor is None:
             raise MissingError("no replica has taken over")
         self.node.run("REPLICAOF", successor.host, successor.port)
-        for kind in ("normal", "pubsub") if closes_clients else ():
-            self.node.run("CLIENT", "KILL", "TYPE", kind)
+        if closes_clients:
+            self.node.run("CLIENT", "KILL", "TYPE", "normal")
+            self.node.run("CLIENT", "KILL", "TYPE", "pubsub")
 
     async def switch_endpoint(self, *, closes_clients: bool = False) -> None:
         """Let a replica take over from the node and get the endpoint, as in a provider's maintenance."""
@@ -199,7 +198,7 @@ class Shard:
     async def _skip_node_timeout(self, node_id: str) -> None:
         """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
         await self._clock.advance(_STEP_S)  # The links to the node break.
-        views = [driver_of(each).core.state for each in self._running()]
+        views = [driver_of(node).core.state for node in self._running()]
         silent = [view.nodes[node_id] for view in views]
         died_ms = self._running()[0].server.state.now_ms
         await self._clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
@@ -218,17 +217,17 @@ class Shard:
         else:
             sentinel = self._sentinels()[0]
             assert sentinel.server.sentinel is not None
-            sentinel.run("SENTINEL", "FAILOVER", next(iter(sentinel.server.sentinel.core.state.masters)))
+            service_name = next(iter(sentinel.server.sentinel.core.state.masters))
+            sentinel.run("SENTINEL", "FAILOVER", service_name)
             await self._until(self._has_failed_over)
             self._demote()
         await self.until_whole()
 
-    async def begin_migration(self, slot: int, key: bytes) -> MigrationSteps[LocalNode]:
-        """Open a slot of the node for migration to the next primary, and move only `key`."""
+    async def begin_migration(self, key: bytes) -> MigrationSteps[LocalNode]:
+        """Open the slot of `key` for migration to the next primary, and move only that key."""
         primaries = self._primaries()
-        migration = MigrationSteps(
-            slot, self.node, primaries[(primaries.index(self.node) + 1) % len(primaries)]
-        )
+        target = primaries[(primaries.index(self.node) + 1) % len(primaries)]
+        migration = MigrationSteps(key_slot(key), self.node, target)
         await migration.begin()
         await migration.move_key(key)
         return migration
@@ -243,31 +242,45 @@ class Shard:
         """Whether the cluster is ready again, or the endpoint and all sentinels name a promoted replica."""
         if self._is_cluster:
             return is_ready(_states(self._running()))
-        ports = [each.port for each in self._replicas if each.server.replication_roles.primary is None]
-        sentinels = [each.server.sentinel for each in self._sentinels() if each.server.sentinel]
-        masters = [master for each in sentinels for master in each.core.state.masters.values()]
-        holder = self.deployment.endpoint and self.deployment.endpoint.holder
-        return all(each.address.port in ports for each in masters) and (not holder or holder.port in ports)
+        promoted_ports = {
+            node.port for node in self._replicas if node.server.replication_roles.primary is None
+        }
+        return promoted_ports.issuperset(self._announced_ports())
+
+    def _announced_ports(self) -> Iterator[int]:
+        """Yield the port of the primary according to each sentinel and to the endpoint."""
+        for node in self._sentinels():
+            assert node.server.sentinel is not None
+            for primary in node.server.sentinel.core.state.masters.values():
+                yield primary.address.port
+        endpoint = self.deployment.endpoint
+        if endpoint is not None and endpoint.holder is not None:
+            yield endpoint.holder.port
 
     async def until_whole(self) -> None:
         """Wait until all replicas are in sync again, and clients are told the present roles."""
         await self._until(self._is_whole)
 
     def _is_whole(self) -> bool:
+        """Whether all data nodes are ready again. In a cluster, each call also hastens the shard's nodes."""
         nodes = self._running()
         if not self._is_cluster:
-            return is_ready(_states([each for each in nodes if each.server.sentinel is None]))
-        for each in (self.node, *self._replicas):
-            hasten(each)
+            data_nodes = [node for node in nodes if node.server.sentinel is None]
+            return is_ready(_states(data_nodes))
+        for node in (self.node, *self._replicas):
+            hasten(node)
         states = _states(nodes)
-        known = [known for each in nodes for known in driver_of(each).core.state.nodes.values()]
-        return (
-            is_ready(states)
-            and are_shown(states)
-            and not any(
-                _is_suspected(each) for each in known if self.node.port in (each.tcp_port, each.tls_port)
-            )
-        )
+        if not is_ready(states) or not are_shown(states):
+            return False
+        return not any(self._is_suspected_by(node) for node in nodes)
+
+    def _is_suspected_by(self, observer: LocalNode) -> bool:
+        """Whether a cluster node still flags this node as failing."""
+        for known in driver_of(observer).core.state.nodes.values():
+            is_this_node = self.node.port in (known.tcp_port, known.tls_port)
+            if is_this_node and known.flags & (wire.PFAIL | wire.FAIL):
+                return True
+        return False
 
     def require_running(self) -> None:
         """Raise MissingError if the test has ended the servers, or has removed the node."""
@@ -286,8 +299,13 @@ class Shard:
         raise TimeoutError("the nodes did not get ready")
 
 
-def _is_suspected(known: KnownNode) -> bool:
-    return bool(known.flags & (wire.PFAIL | wire.FAIL))
+def shard_of(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
+    """The shard of the node to which a client is connected. Raises LookupError if no deployment has it."""
+    for deployment in deployments:
+        for node in deployment.nodes:
+            if node.is_up and node.server.state is session.server:
+                return Shard(deployment, node)
+    raise LookupError("the request has come to a node of no known deployment")
 
 
 def _states(nodes: Sequence[LocalNode]) -> list[State]:

@@ -62,6 +62,12 @@ class Recorder:
         self._occurrences[name] += 1
         return Moment(name, self._occurrences[name])
 
+    def request_before(self, sent: Sent) -> Sent | None:
+        """The request with the previous number; None for the first of the run."""
+        if sent.number == 1:
+            return None
+        return self.requests[sent.number - 2]  # Numbers begin at 1.
+
     def update(self, number: int, **fields: Any) -> None:
         """Add what has become known about a request."""
         self.requests[number - 1] = replace(self.requests[number - 1], **fields)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyredis_cluster.finders.inject.active_fault import ActiveFault
+from pyredis_cluster.finders.inject.kinds import LateReply
 from pyredis_cluster.finders.record.last_error import classes_in, last_error
 from tests.support.ports import free_port
 
@@ -381,10 +381,10 @@ def test_ctrl_c_prints_what_was_found(search):
 
 @pytest.mark.parametrize("options", [(), ("--redis-baseline=known.txt", "--redis-baseline-update")])
 def test_a_bug_of_ours_fails_the_search_and_keeps_what_was_found(search, monkeypatch, options):
-    async def late_reply(strike):
+    async def late_reply(self, active):
         raise KeyError("bug")
 
-    monkeypatch.setattr(ActiveFault, "_late_reply", late_reply)
+    monkeypatch.setattr(LateReply, "cause", late_reply)
     report = search(PAY, "--redis-fault-kinds=lost_reply,late_reply", *options)
     assert (report["result"].ret, report["tried"], report["outcomes"]) == (1, 1, ["wrong_result"])
     lines = [

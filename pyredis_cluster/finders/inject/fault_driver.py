@@ -1,0 +1,171 @@
+"""Runs the steps of one fault in a task while requests are held, and notes whether the fault has happened."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.finders.inject.active_fault import ActiveFault, FaultSettings
+from pyredis_cluster.finders.points import NotReachedError, Obstacle, Point
+from pyredis_cluster.finders.record.runs import Injection, Sent
+from pyredis_cluster.protocol.errors import CommandError
+from pyredis_cluster.protocol.request import hiredis
+from pyredis_cluster.server.errors import MissingError, StartError, StateError
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.events.timeline import Event
+    from pyredis_cluster.execution.session import Request
+    from pyredis_cluster.finders.inject.listeners import Listeners
+    from pyredis_cluster.finders.inject.own_errors import OwnErrors
+    from pyredis_cluster.finders.inject.shard import Shard
+    from pyredis_cluster.finders.inject.traffic import Traffic
+    from pyredis_cluster.finders.record.arrival import Arrival
+
+OBSTACLES: Final = (TimeoutError, MissingError, StateError, StartError, CommandError, hiredis.ReplyError)
+"""The errors of a fault that does not come about. Only MissingError is known to be caused by the test."""
+_PAUSE_S: Final = 0.002
+
+
+class PendingRequest(NamedTuple):
+    """A request that `shard` has received, with its record. `execute` runs it and records its effect."""
+
+    arrival: Arrival
+    sent: Sent
+    shard: Shard
+    execute: Callable[[], None]
+
+
+class FaultDriver:
+    """The progress of one run's fault. Use it in the servers' loop, unless a method allows any thread."""
+
+    def __init__(
+        self, traffic: Traffic, listeners: Listeners, own_errors: OwnErrors, settings: FaultSettings
+    ) -> None:
+        self._traffic = traffic
+        self._listeners = listeners
+        self._own_errors = own_errors
+        self._settings = settings
+        self.injection = Injection()
+        """The outcome so far. It is replaced as a whole, because the test's thread reads it."""
+        self.shard: Shard | None = None
+        """The shard that has got the fault."""
+        self.active: ActiveFault | None = None
+        self.loop: asyncio.AbstractEventLoop | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._held: PendingRequest | None = None
+
+    def note(self, **fields: Any) -> None:
+        """Set fields of `injection`."""
+        self.injection = self.injection._replace(**fields)
+
+    def activate(
+        self, point: Point, request: PendingRequest, cause: Callable[[ActiveFault], Awaitable[None]]
+    ) -> None:
+        """Hold the request at `point` and all others, and run the coroutine function `cause` in a task."""
+        self.shard = request.shard
+        self.active = ActiveFault(
+            request.arrival,
+            request.shard,
+            traffic=self._traffic,
+            listeners=self._listeners,
+            settings=self._settings,
+        )
+        self.hold_during(request, self.active.run(point, cause))
+
+    def hold_during(self, request: PendingRequest, work: Coroutine[Any, Any, None]) -> None:
+        """Hold this request and all others until the coroutine `work` has finished changing the servers."""
+        self._held = request
+        self._traffic.stop()
+        self._traffic.hold(request.arrival.session, request.arrival.argv)
+        self.loop = asyncio.get_running_loop()
+        self._task = self.loop.create_task(self._work_then_resume(work))
+
+    def take_held(self, argv: Request) -> PendingRequest | None:
+        """Return and forget the request of `hold_during`, if `argv` is that request, dispatched again."""
+        held = self._held
+        if held is None or argv is not held.arrival.argv:
+            return None
+        self._held = None
+        return held
+
+    async def _work_then_resume(self, work: Coroutine[Any, Any, None]) -> None:
+        """Await `work`, note why it has failed if it does, and let all requests run again."""
+        try:
+            await work
+        except NotReachedError as error:
+            self.note(hit=None, obstacle=error.obstacle, is_void=True)
+        except OBSTACLES as error:
+            # A fault that has happened counts, even if it cannot be undone.
+            if self.active is None or not self.active.has_happened:
+                obstacle = _obstacle_of(error)
+                self.note(hit=None, obstacle=obstacle, is_void=obstacle.is_our_failure)
+        except Exception:
+            with self._own_errors.noting():
+                raise
+        finally:
+            self._traffic.suspended = None
+            self._traffic.resume()
+
+    def cut_short(self, *, only_passing: bool) -> None:
+        """End a lasting fault now; with `only_passing`, not a permanent one. Any thread may call this."""
+        if self.active is None or self.loop is None or self.loop.is_closed():
+            return
+        if only_passing:
+            self.loop.call_soon_threadsafe(self.active.hurry)
+        else:
+            self.loop.call_soon_threadsafe(self.active.end)
+
+    def pauses_for(self, seconds: float) -> Iterator[float]:
+        """Yield the real pauses that replace a client's backoff of `seconds`. Any thread may call this.
+
+        Before the fault, the client pauses as usual. Afterwards, its backoff is deducted from the duration of
+        the fault, and it pauses only while the servers recover.
+        """
+        # Read these first: the fault may begin in the servers' thread during the usual pause.
+        active = self.active
+        task = self._task
+        if self.injection.hit is None:
+            yield seconds
+        if active is None or task is None:
+            return
+        while seconds > 0 and not task.done() and not active.lasts_for_good:
+            seconds -= active.fast_forward(seconds) + _PAUSE_S
+            yield _PAUSE_S
+
+    async def until_passed(self) -> None:
+        """Wait until the fault is over, or has become permanent."""
+        active = self.active
+        task = self._task
+        if active is not None and task is not None:
+            await until(lambda: task.done() or active.lasts_for_good, math.inf, "")
+
+    async def end(self) -> None:
+        """End the fault, and wait until its task has undone it."""
+        self.cut_short(only_passing=False)
+        if self._task is not None:
+            await self._task
+
+    def record(self) -> Injection:
+        """The outcome of the fault, with its timeline and the states of the listeners."""
+        injection = self.injection._replace(events=self._events(), listeners=self._listeners.record())
+        if self.active is None:
+            return injection
+        return injection._replace(when=self.active.when, was_only_slow=self.active.was_only_slow)
+
+    def _events(self) -> tuple[Event, ...]:
+        """The events of the faulted deployment, without those that only undo the fault after the test."""
+        if self.active is not None and self.active.events:
+            return tuple(self.active.events)
+        if self.shard is not None:
+            return tuple(self.shard.deployment.place.timeline.events)
+        return ()
+
+
+def _obstacle_of(error: Exception) -> Obstacle:
+    if isinstance(error, MissingError):
+        return Obstacle(f"the servers could not take the fault ({error})")
+    reason = f"pyredis-cluster failed to cause the fault ({type(error).__name__}: {error})"
+    return Obstacle(reason, is_our_failure=True)

@@ -1,0 +1,424 @@
+"""Declares for each fault on the servers when it applies and what it does.
+
+The points of a request are listed in the order of these declarations, and seeded samples depend on that
+order. So add a new declaration after the last one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.finders.command_sets import EVALSHAS
+from pyredis_cluster.finders.faults import Fault
+from pyredis_cluster.finders.inject.connections import replies_withheld, vanished
+from pyredis_cluster.finders.inject.declaration import Declaration, TaskDeclaration
+from pyredis_cluster.finders.inject.reordering import can_reorder, reordering
+from pyredis_cluster.finders.inject.restart import Restart
+from pyredis_cluster.finders.inject.waiters import waiters_among
+from pyredis_cluster.finders.points import WAITS_FOR_REPLICA, Moment, NotReachedError, Obstacle
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
+    from pyredis_cluster.deployment.node import LocalNode
+    from pyredis_cluster.execution.session import Session
+    from pyredis_cluster.finders.inject.active_fault import ActiveFault
+    from pyredis_cluster.finders.inject.fault_driver import PendingRequest
+    from pyredis_cluster.finders.inject.shard import Shard
+    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.history import History
+    from pyredis_cluster.finders.record.runs import Sent
+
+_LATE_S: Final = 6.0
+"""The most that a reply is late. The usual timeouts of clients are shorter."""
+_LOADING_S: Final = 1.0
+_RIVAL_S: Final = 1.0
+"""How long a request waits for another connection to use its key."""
+
+DECLARATIONS: Final[dict[Fault, type[Declaration]]] = {}
+_Class = TypeVar("_Class", bound=type[Declaration])
+
+
+def declares(fault: Fault) -> Callable[[_Class], _Class]:
+    """A decorator that adds a class to `DECLARATIONS`. Raises TypeError for a second or incomplete one."""
+
+    def register(declaration: _Class) -> _Class:
+        if inspect.isabstract(declaration):
+            raise TypeError(f"{declaration.__name__} does not say what {fault} does")
+        if fault in DECLARATIONS:
+            raise TypeError(f"{fault} is declared twice")
+        DECLARATIONS[fault] = declaration
+        return declaration
+
+    return register
+
+
+def possible_faults(arrival: Arrival, shard: Shard) -> list[Fault]:
+    """The faults that a request and the topology allow."""
+    return [fault for fault, declaration in DECLARATIONS.items() if declaration.applies_to(arrival, shard)]
+
+
+@declares(Fault.LOST_REQUEST)
+class LostRequest(Declaration):
+    """Closes the connection instead of running the request."""
+
+    def inject(self, request: PendingRequest) -> None:
+        self.driver.shard = request.shard
+        NodeFaults(request.shard.node.server).close(times=1)
+        request.execute()
+
+
+@declares(Fault.LOST_REPLY)
+class LostReply(Declaration):
+    """Runs the request, and closes the connection instead of replying."""
+
+    def inject(self, request: PendingRequest) -> None:
+        if request.arrival.may_reply_later:
+            self.driver.activate(self.point, request, self._lose_later_reply)
+            return
+        self.driver.shard = request.shard
+        NodeFaults(request.shard.node.server).cut(times=1)
+        request.execute()
+
+    async def _lose_later_reply(self, active: ActiveFault) -> None:
+        """Lose the reply of a command such as BLPOP, which may come long after the request."""
+        active.session.set_reply_mode(off=True)
+        await active.run_request_alone()
+        active.close_connection()
+
+
+@declares(Fault.STALE_READ)
+class StaleRead(Declaration):
+    """Pauses replication from the last write of a key until a replica has answered a read of that key."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.follows_running_primary()
+
+    @staticmethod
+    def applies_in_run(sent: Sent, history: History) -> bool:
+        return history.last_write_before(sent) is not None
+
+    @staticmethod
+    def prepared_at(sent: Sent, history: History) -> Moment | None:
+        write = history.last_write_before(sent)
+        assert write is not None
+        return write.moment
+
+    def intercept_other(self, request: PendingRequest) -> bool:
+        """Pause replication before the write, and give up if the client then waits for the replica."""
+        if request.sent.moment == self.point.since:
+            self.driver.shard = request.shard
+            self.driver.hold_during(request, self._fall_behind(request.shard))
+            return True
+        if self.driver.shard is not None and request.sent.command in ("wait", "waitaof"):
+            self.driver.shard.release_replication()  # The replica is only late, so the wait for it ends.
+            self.driver.note(obstacle=WAITS_FOR_REPLICA)
+        return False
+
+    async def _fall_behind(self, shard: Shard) -> None:
+        """Let the replicas get all earlier writes, but no further ones."""
+        await shard.catch_up()
+        shard.hold_replication()
+
+    def is_prepared_for(self, request: PendingRequest) -> bool:
+        """Whether the read has come to one of the replicas that lack the write."""
+        return self.driver.shard is not None and self.driver.shard.is_behind(request.shard.node)
+
+    def inject(self, request: PendingRequest) -> None:
+        """Answer the read from the old data, and resume replication right afterwards."""
+        assert self.driver.shard is not None
+        asyncio.get_running_loop().call_soon(self.driver.shard.release_replication)
+        request.execute()
+
+
+@declares(Fault.LOST_WRITE)
+class LostWrite(TaskDeclaration):
+    """Acknowledges a write that no replica gets, and then replaces the primary."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.is_replaced_on_death()
+
+    @staticmethod
+    def applies_in_run(sent: Sent, history: History) -> bool:
+        return sent.has_written
+
+    async def cause(self, active: ActiveFault) -> None:
+        active.shard.hold_replication()
+        await active.run_request_alone()
+        await active.kill_primary()
+        await active.shard.bring_back()
+
+
+@declares(Fault.KILL)
+class Kill(TaskDeclaration):
+    """Kills the primary, and starts it again after any failover."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.is_replaced_on_death() or shard.is_standalone_with_aof()
+
+    async def cause(self, active: ActiveFault) -> None:
+        await active.kill_primary()
+        await active.shard.bring_back()
+
+
+@declares(Fault.DEAD)
+class Dead(TaskDeclaration):
+    """Kills the primary, and leaves it down until the test ends."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.is_replaced_on_death()
+
+    async def cause(self, active: ActiveFault) -> None:
+        await active.kill_primary()
+        await active.last()
+        await active.shard.bring_back()
+
+
+@declares(Fault.FROZEN)
+class Frozen(TaskDeclaration):
+    """Replaces the primary. Its port and connections stay open but silent until the test ends."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.is_replaced_on_death()
+
+    async def cause(self, active: ActiveFault) -> None:
+        node = active.shard.node
+        active.note_listeners_of([node])
+        with contextlib.ExitStack() as silence:
+            await active.shard.replace_primary(kill=lambda: silence.enter_context(vanished(node)))
+            await active.last()
+        await active.shard.bring_back()
+
+
+@declares(Fault.FAILOVER)
+class Failover(TaskDeclaration):
+    """Lets a replica take over from the running primary."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.can_fail_over()
+
+    async def cause(self, active: ActiveFault) -> None:
+        await active.shard.fail_over()
+
+
+@declares(Fault.RESHARD_HALF)
+class ReshardHalf(TaskDeclaration):
+    """Moves the request's first key, and leaves its slot open until the client has followed the ASK."""
+
+    _migration: MigrationSteps[LocalNode] | None = None
+    _has_sent_asking = False
+    _has_forgotten_asking = False
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
+
+    async def cause(self, active: ActiveFault) -> None:
+        self._migration = await active.shard.begin_migration(active.arrival.keys[0])
+
+    def intercept_other(self, request: PendingRequest) -> bool:
+        """Finish the migration before the first request that is no part of the redirection."""
+        migration = self._migration
+        active = self.driver.active
+        if migration is None or active is None:
+            return False
+        if request.arrival.follows_ask:
+            self._has_sent_asking = True
+            return False
+        is_redirected = request.shard.node is migration.target and request.arrival.keys == active.arrival.keys
+        if is_redirected and not self._has_sent_asking:
+            self._has_forgotten_asking = True
+        if self._has_forgotten_asking:  # The end of the migration would hide this bug of the client.
+            return False
+        self._migration = None
+        self.driver.hold_during(request, active.shard.finish_migration(migration))
+        return True
+
+    async def clean_up(self) -> None:
+        """Finish the migration if it is still open."""
+        migration = self._migration
+        if migration is not None:
+            self._migration = None
+            assert self.driver.shard is not None
+            await self.driver.shard.finish_migration(migration)
+
+
+@declares(Fault.RESHARD_MOVED)
+class ReshardMoved(TaskDeclaration):
+    """Moves the whole slot of the request's first key to another primary."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return bool(arrival.keys) and shard.can_migrate(arrival.keys[0])
+
+    async def cause(self, active: ActiveFault) -> None:
+        migration = await active.shard.begin_migration(active.arrival.keys[0])
+        await active.shard.finish_migration(migration)
+
+
+@declares(Fault.RESTART)
+class ServerRestart(TaskDeclaration):
+    """Kills the node, and starts it again at once with its data."""
+
+    async def cause(self, active: ActiveFault) -> None:
+        active.note_listeners_of([active.shard.node])
+        await Restart(active.shard.node).recover()
+        await active.shard.until_whole()
+
+
+@declares(Fault.OUTAGE)
+class Outage(TaskDeclaration):
+    """Kills all nodes. They come back after the outage, and reply with LOADING at first."""
+
+    async def cause(self, active: ActiveFault) -> None:
+        shard = active.shard
+        # Primaries come first, because a replica that was back before its primary could be promoted.
+        nodes = sorted(shard.deployment.running, key=lambda node: node.is_replica)
+        active.note_listeners_of(nodes)
+        restarts = [Restart(node) for node in nodes]  # This kills the nodes.
+        with active.traffic.servers_away():
+            await active.last(active.settings.outage_s)
+            for restart in restarts:
+                shard.require_running()
+                await restart.recover()
+            with shard.loading():
+                await active.last(_LOADING_S)
+            await shard.until_whole()
+
+
+@declares(Fault.BLACK_HOLE)
+class BlackHole(TaskDeclaration):
+    """Drops the packets of the request's connection until the test ends."""
+
+    async def cause(self, active: ActiveFault) -> None:
+        active.listeners.add(waiters_among([active.session]))
+        if active.session.is_closing:
+            raise NotReachedError(Obstacle("the connection was closed"))
+        faults = NodeFaults(active.shard.node.server)
+        fault_number = faults.black_hole(client_id=active.session.id)
+        try:
+            await active.last(holds_client=True)
+        finally:
+            active.close_connection()
+            faults.heal(fault_number)
+
+
+@declares(Fault.REORDERED)
+class Reordered(TaskDeclaration):
+    """Reverses the unordered replies about the request's keys until the test ends."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return can_reorder(arrival.entry, arrival.argv)
+
+    @staticmethod
+    def applies_in_run(sent: Sent, history: History) -> bool:
+        """Replies about unchanged keys keep their order, so only the first of them can have another."""
+        write = history.last_write_before(sent)
+        for earlier in history.earlier_with_same_keys(sent):
+            if Fault.REORDERED in earlier.faults:
+                return write is not None and write.number >= earlier.number
+        return True
+
+    async def cause(self, active: ActiveFault) -> None:
+        table = active.session.server.table
+        with reordering(table, active.arrival.keys, repeats=not active.settings.is_follow_up):
+            await active.last()
+
+
+@declares(Fault.READONLY)
+class ReadOnly(TaskDeclaration):
+    """Moves the endpoint to a replica, while the connection stays on the demoted primary."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return shard.leaves_behind(arrival.session)
+
+    async def cause(self, active: ActiveFault) -> None:
+        await active.shard.switch_endpoint()
+
+
+@declares(Fault.LATE_REPLY)
+class LateReply(TaskDeclaration):
+    """Withholds the reply for some seconds, or until the client sends its next request."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return not arrival.is_queued
+
+    async def cause(self, active: ActiveFault) -> None:
+        client = active.session
+        with replies_withheld(client):
+            # Requests that came together with this one run now, and so do not count as the next.
+            active.traffic.resume()
+            active.wake_at(lambda session, arrival: session is client)
+            await active.last(min(_LATE_S, active.settings.outage_s))
+            has_given_up = active.has_awaited_request or active.is_over or client.is_closing
+            active.was_only_slow = not has_given_up
+
+
+@declares(Fault.RACE)
+class Race(TaskDeclaration):
+    """Holds the request until another connection has used one of its keys."""
+
+    # Without call sites, the SET after a GET must not be taken for the SET that has prepared the test.
+    depends_on_previous_request = True
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return not arrival.is_queued
+
+    @staticmethod
+    def applies_in_run(sent: Sent, history: History) -> bool:
+        return history.has_later_conflict(sent)
+
+    async def cause(self, active: ActiveFault) -> None:
+        held = active.arrival
+
+        def is_rival(session: Session, other: Arrival | None) -> bool:
+            if other is None or other.is_queued:
+                return False
+            shares_key = not set(held.keys).isdisjoint(other.keys)
+            return shares_key and (held.may_write or other.may_write)
+
+        active.wake_at(is_rival)
+        await active.last(_RIVAL_S, holds_client=True)
+        if not active.has_awaited_request:
+            raise NotReachedError(Obstacle("no other connection used the key meanwhile"))
+
+
+@declares(Fault.SCRIPT_FLUSH)
+class ScriptFlush(TaskDeclaration):
+    """Empties the node's script cache."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return arrival.entry.command.name in EVALSHAS and not arrival.is_queued
+
+    async def cause(self, active: ActiveFault) -> None:
+        apply_unchecked(active.shard.node.server, [[b"SCRIPT", b"FLUSH"]])
+
+
+@declares(Fault.EXPIRY)
+class Expiry(TaskDeclaration):
+    """Expires the request's key with the shortest TTL, and all keys that are due before it."""
+
+    @staticmethod
+    def applies_to(arrival: Arrival, shard: Shard) -> bool:
+        return not arrival.is_queued and arrival.expiry_ms is not None and not shard.node.is_replica
+
+    async def cause(self, active: ActiveFault) -> None:
+        expiry_ms = active.arrival.expiry_ms
+        if expiry_ms is not None:  # Otherwise the key has just expired by itself.
+            active.shard.expire_until(expiry_ms)

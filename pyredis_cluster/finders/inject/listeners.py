@@ -1,0 +1,81 @@
+"""Follows the listeners that a fault has disconnected, and gives them time to come back."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.server import real_time
+
+if TYPE_CHECKING:
+    from pyredis_cluster.finders.inject.waiters import Waiter
+    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.runs import Listener
+
+_RECONNECT_S: Final = 4.0
+"""The time that listeners get in a follow-up run. It is below the usual timeouts of clients."""
+
+
+class Listeners:
+    """The clients of one run that were subscribed or blocked when the fault came."""
+
+    def __init__(self, *, is_search: bool, is_follow_up: bool) -> None:
+        self._is_search = is_search
+        self._is_follow_up = is_follow_up
+        self._waiters: list[Waiter] = []
+        self._deadline_s: float | None = None
+        self._settled_states: tuple[Listener, ...] = ()
+
+    def add(self, waiters: Iterable[Waiter]) -> None:
+        """Follow these clients, whose connections are about to break."""
+        self._waiters.extend(waiters)
+
+    @property
+    def is_any_absent(self) -> bool:
+        """Whether a listener has not come back for all its keys or channels."""
+        return any(waiter.missing for waiter in self._waiters)
+
+    def before_request(self, arrival: Arrival) -> None:
+        """Notice the listeners that have left again, before a request runs."""
+        for waiter in self._waiters:
+            waiter.check_before(arrival)
+
+    def after_request(self, arrival: Arrival) -> None:
+        """Notice the listeners that have come back with a request."""
+        for waiter in self._waiters:
+            waiter.hear(arrival)
+
+    def must_postpone(self, arrival: Arrival) -> bool:
+        """Whether a request has to wait for a listener that is absent, or has only just come back."""
+        if not self._waiters:
+            return False
+        would_be_missed = any(waiter.missing and waiter.is_fed_by(arrival) for waiter in self._waiters)
+        if would_be_missed and self._grants_more_time():
+            return True
+        # The verdict of a search must not depend on which of two threads is faster.
+        return self._is_search and any(waiter.is_undecided_at(arrival) for waiter in self._waiters)
+
+    def _grants_more_time(self) -> bool:
+        """Whether to go on waiting for absent listeners. The first call starts the time limit."""
+        if not self._is_follow_up:
+            return False
+        if self._deadline_s is None:
+            self._deadline_s = real_time.monotonic() + _RECONNECT_S
+        return real_time.monotonic() < self._deadline_s
+
+    async def settle(self) -> None:
+        """Wait until all listeners are back or their time is up, and keep their states for `record`."""
+        await until(lambda: not self.is_any_absent or not self._grants_more_time(), math.inf, "")
+        # A second call of the test may start new listeners, which must not count as the old ones.
+        self._settled_states = self._present_states()
+
+    def record(self) -> tuple[Listener, ...]:
+        """The states that `settle` has kept, or else the present ones."""
+        if self._settled_states:
+            return self._settled_states
+        return self._present_states()
+
+    def _present_states(self) -> tuple[Listener, ...]:
+        return tuple(waiter.record() for waiter in self._waiters)

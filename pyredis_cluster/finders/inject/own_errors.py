@@ -1,0 +1,27 @@
+"""Keeps an exception of our own code from being blamed on the test."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from pyredis_cluster.finders.points import Point
+
+
+class OwnErrors:
+    """Remembers the `first` exception with which our code has failed in the run for `point`."""
+
+    def __init__(self, point: Point | None) -> None:
+        self._point = point
+        self.first: Exception | None = None
+
+    @contextlib.contextmanager
+    def noting(self) -> Iterator[None]:
+        """A context whose exception is remembered as a bug of ours, and then propagates."""
+        try:
+            yield
+        except Exception as error:
+            if self.first is None:
+                error.add_note(f"This is a bug in pyredis-cluster, at the injection point {self._point}.")
+                self.first = error
+            raise

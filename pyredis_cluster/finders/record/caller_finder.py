@@ -1,0 +1,50 @@
+"""Finds the call sites of the requests of one run."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.finders.callers import Caller, Locate, caller_among
+from pyredis_cluster.finders.senders import senders_of
+
+if TYPE_CHECKING:
+    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.runs import Sent
+    from pyredis_cluster.finders.record.tracer import Tracer
+
+_MOST_LOCATED: Final = 5000
+"""The later requests of a run are known only by their shape, because finding a caller takes long."""
+
+
+class CallerFinder:
+    """Looks for callers in this process, or asks `locate` if the application runs in another one."""
+
+    def __init__(self, locate: Locate | None, *, finds_lines: bool) -> None:
+        self._locate = locate
+        self._finds_lines = finds_lines
+
+    def is_wanted_for(self, arrival: Arrival, sent: Sent) -> bool:
+        """Whether to look for the caller of a request that gets no fault."""
+        if not self._finds_lines or sent.number > _MOST_LOCATED:
+            return False
+        # A client does not wait for the reply to SUBSCRIBE, so its line would vary.
+        return not arrival.channels
+
+    def find(self, arrival: Arrival, sent: Sent, previous: Sent | None, tracer: Tracer | None) -> Caller:
+        """Return the caller of a request, and tell the tracer which of its frames has sent the request."""
+        if previous is not None and _continues_transaction(arrival, previous):
+            if tracer is not None and previous.number in tracer.senders:
+                tracer.senders[sent.number] = tracer.senders[previous.number]
+            return previous.caller
+        if self._locate is not None:
+            return self._locate(arrival.session.address)
+        stacks = senders_of(arrival.session.address)
+        caller = caller_among(stacks)
+        if tracer is not None:
+            tracer.note_sender(sent.number, stacks)
+        return caller
+
+
+def _continues_transaction(arrival: Arrival, previous: Sent) -> bool:
+    """Whether a request joins the transaction of the previous request, whose caller is known."""
+    return arrival.is_queued and previous.connection == arrival.connection and bool(previous.caller.source)

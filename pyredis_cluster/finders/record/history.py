@@ -1,0 +1,62 @@
+"""Relates a request of a normal run to the requests before and after it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+from pyredis_cluster.finders.record.runs import Sent
+
+
+class History:
+    """A position in the `requests` of a run. Ask about each request in turn, and then `advance` past it."""
+
+    def __init__(self, requests: Sequence[Sent]) -> None:
+        self._requests = requests
+        self._last_writes: dict[bytes, Sent] = {}
+        self._last_of_connection: dict[object, Sent] = {}
+        self._by_keys: dict[tuple[bytes, ...], list[Sent]] = defaultdict(list)
+
+    def advance(self, sent: Sent) -> None:
+        """Add a request to the earlier ones."""
+        self._last_of_connection[sent.connection] = sent
+        self._by_keys[tuple(sent.keys)].append(sent)
+        if sent.has_written:
+            for key in sent.keys:
+                self._last_writes[key] = sent
+
+    def previous_on_connection(self, sent: Sent) -> Sent | None:
+        """The request that the same connection has sent before this one."""
+        return self._last_of_connection.get(sent.connection)
+
+    def last_write_before(self, sent: Sent) -> Sent | None:
+        """The latest earlier request that has written one of this request's keys."""
+        writes = [self._last_writes[key] for key in sent.keys if key in self._last_writes]
+        return max(writes, key=lambda write: write.number, default=None)
+
+    def earlier_with_same_keys(self, sent: Sent) -> Iterator[Sent]:
+        """The earlier requests with exactly the keys of this one, latest first."""
+        return reversed(self._by_keys[tuple(sent.keys)])
+
+    def has_later_conflict(self, sent: Sent) -> bool:
+        """Whether another connection uses a key of this request later, and one of the two requests writes."""
+        return sent.number in self._numbers_with_conflict
+
+    @cached_property
+    def _numbers_with_conflict(self) -> set[int]:
+        """The numbers of all requests for which `has_later_conflict` holds."""
+        later_users: dict[bytes, set[object]] = defaultdict(set)
+        later_writers: dict[bytes, set[object]] = defaultdict(set)
+        numbers = set()
+        for sent in reversed(self._requests):
+            if sent.ending is None:  # It is only queued. Its EXEC has the same keys.
+                continue
+            for key in sent.keys:
+                rivals = later_users[key] if sent.has_written else later_writers[key]
+                if any(connection != sent.connection for connection in rivals):
+                    numbers.add(sent.number)
+                later_users[key].add(sent.connection)
+                if sent.has_written:
+                    later_writers[key].add(sent.connection)
+        return numbers

@@ -1,0 +1,81 @@
+"""Collects everything that goes into the `Run` of a test, except for the outcome of its fault."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.finders.record.expiries import ExpiryWatch
+from pyredis_cluster.finders.record.own_faults import OwnFaultWatch
+from pyredis_cluster.finders.record.recorder import Recorder
+from pyredis_cluster.finders.record.runs import Break, Call, Run, Sent
+from pyredis_cluster.finders.record.secrets import PasswordCollector
+from pyredis_cluster.server import real_time
+
+if TYPE_CHECKING:
+    from pyredis_cluster.finders.record.arrival import Arrival
+    from pyredis_cluster.finders.record.caller_finder import CallerFinder
+    from pyredis_cluster.finders.record.tracer import Tracer
+
+
+class Recording:
+    """The record of a run while it grows. `finish` turns it into a `Run`."""
+
+    def __init__(self, callers: CallerFinder, *, is_detailed: bool) -> None:
+        self.recorder = Recorder(is_detailed=is_detailed)
+        self.passwords = PasswordCollector()
+        self.expiries = ExpiryWatch()
+        self.own_faults = OwnFaultWatch()
+        self.tracer: Tracer | None = None
+        self.has_ended = False
+        self._callers = callers
+        self._began_s = real_time.monotonic()
+        self._run: Run | None = None
+
+    def note_context(self, arrival: Arrival, sent: Sent, *, is_hit: bool) -> None:
+        """Note the caller and database of a new request, and the passwords of its server.
+
+        `is_hit` tells that the request is to get the fault, so that a report will show it.
+        """
+        if is_hit or self._callers.is_wanted_for(arrival, sent):
+            previous = self.recorder.request_before(sent)
+            caller = self._callers.find(arrival, sent, previous, self.tracer)
+            self.recorder.update(sent.number, caller=caller)
+        if is_hit or sent.number == 1:
+            self.passwords.read_config(arrival.session.server.config)
+        self.expiries.note_use(sent.keys, arrival.session.call.db)
+
+    def before_fault(self) -> None:
+        """Record the key states and expiry times that the fault may change."""
+        self.recorder.finish()
+        self.expiries.watch_all()
+
+    def execute(self, arrival: Arrival, sent: Sent, hit: Sent | None) -> None:
+        """Execute a request and record its effect. `hit` is the request that has got the fault, if any."""
+        if sent is not hit:
+            self.expiries.collect_expired(arrival.session.server.keyspace.now_ms)
+        is_hit_or_retry = hit is not None and hit.digest == sent.digest
+        self.recorder.execute(arrival, sent.number, is_exact=is_hit_or_retry)
+        if sent is hit:  # The request may have set a TTL, and the fault may come after it.
+            self.expiries.watch(sent.keys)
+
+    def finish(self) -> Run:
+        """Stop recording, and return the run. Later calls return the same run."""
+        if self._run is not None:
+            return self._run
+        self.has_ended = True
+        self.recorder.finish()
+        self.own_faults.stop()
+        requests = tuple(self.recorder.requests)
+        calls: tuple[Call, ...] = ()
+        breaks: tuple[Break, ...] = ()
+        if self.tracer is not None:
+            calls, breaks = self.tracer.calls(requests)
+        self._run = Run(
+            requests,
+            calls,
+            breaks,
+            duration_s=real_time.monotonic() - self._began_s,
+            passwords=frozenset(self.passwords.found),
+            has_own_faults=self.own_faults.has_seen_fault,
+        )
+        return self._run

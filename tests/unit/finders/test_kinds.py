@@ -1,0 +1,29 @@
+"""Each fault on the servers has exactly one complete declaration."""
+
+import pytest
+
+from pyredis_cluster.finders.faults import Fault, Trait
+from pyredis_cluster.finders.inject.declaration import TaskDeclaration
+from pyredis_cluster.finders.inject.kinds import DECLARATIONS, Kill, declares
+
+
+def test_each_fault_on_the_servers_is_declared():
+    assert set(DECLARATIONS) == {fault for fault in Fault if not fault.has(Trait.OF_CALL)}
+
+
+def test_the_order_on_which_seeded_samples_depend():
+    released = [
+        "lost_request", "lost_reply", "stale_read", "lost_write", "kill", "dead", "frozen", "failover",
+        "reshard_half", "reshard_moved", "restart", "outage", "black_hole", "reordered", "readonly",
+        "late_reply", "race", "script_flush", "expiry",
+    ]  # fmt: skip
+    declared = [fault.name.lower() for fault in DECLARATIONS]
+    assert declared[: len(released)] == released
+
+
+@pytest.mark.parametrize(
+    ("declaration", "error"), [(Kill, "declared twice"), (TaskDeclaration, "does not say what")]
+)
+def test_a_bad_declaration_is_refused(declaration, error):
+    with pytest.raises(TypeError, match=error):
+        declares(Fault.KILL)(declaration)
