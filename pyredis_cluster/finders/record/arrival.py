@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.deployment.events.request_texts import shape_of
 from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, RUNS_COMMANDS, WRITE
 from pyredis_cluster.execution.gate import routed_keys
+from pyredis_cluster.finders.command_sets import SCRIPT_CALLS, SUBSCRIBES
 from pyredis_cluster.finders.faults import When
 
 if TYPE_CHECKING:
@@ -43,10 +44,12 @@ class Arrival:
 
     def run(self) -> bool:
         """Execute the request. Returns whether it has changed data, or is a write that is blocked."""
-        session, keyspace = self.session, self.session.server.keyspace
-        dirty = keyspace.dirty
-        self.proceed(session, self.argv)
-        return keyspace.dirty != dirty or (self.may_write and session.blocked is not None)
+        keyspace = self.session.server.keyspace
+        changes_before = keyspace.dirty
+        self.proceed(self.session, self.argv)
+        if keyspace.dirty != changes_before:
+            return True
+        return self.may_write and self.session.blocked is not None
 
     @property
     def connection(self) -> object:
@@ -63,16 +66,23 @@ class Arrival:
 
     @property
     def use(self) -> str:
-        """Four digits that stand for the script or function, and the shape of the first key."""
-        is_script = self.entry.command.name.startswith(("eval", "fcall"))
-        words = [*self.argv[1:2] * is_script, *(shape_of(key).encode() for key in self.keys[:1])]
-        return f"{zlib.crc32(b' '.join(words)) & 0xFFFF:04x}"
+        """A checksum of the script or function, if any, and the first key's pattern, as four hex digits."""
+        words = []
+        if self.entry.command.name in SCRIPT_CALLS:
+            words.append(self.argv[1])
+        if self.keys:
+            words.append(shape_of(self.keys[0]).encode())
+        checksum = zlib.crc32(b" ".join(words)) & 0xFFFF
+        return f"{checksum:04x}"
 
     @property
     def is_claim(self) -> bool:
         """Whether the request sets a key only if that is missing."""
         name = self.entry.command.name
-        return name == "setnx" or (name == "set" and b"nx" in map(bytes.lower, self.argv[3:]))
+        if name == "set":
+            options = self.argv[3:]
+            return b"nx" in map(bytes.lower, options)
+        return name == "setnx"
 
     @property
     def may_write(self) -> bool:
@@ -101,7 +111,7 @@ class Arrival:
         """When the first of the keys expires; None if none has a TTL."""
         db = self.session.call.db
         live = [key for key in self.keys if key in db.expires and db.peek_only(key) is not None]
-        return min(map(db.expires.__getitem__, live), default=None)
+        return min((db.expires[key] for key in live), default=None)
 
     @property
     def ending(self) -> When | None:
@@ -115,4 +125,4 @@ class Arrival:
     @property
     def channels(self) -> list[bytes]:
         """The channels or patterns that the request subscribes to."""
-        return self.argv[1:] if self.entry.command.name in ("subscribe", "psubscribe", "ssubscribe") else []
+        return self.argv[1:] if self.entry.command.name in SUBSCRIBES else []

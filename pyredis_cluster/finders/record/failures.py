@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
+from types import FrameType
 from typing import Final
 
 from pyredis_cluster.finders.callers import line_of
@@ -73,21 +74,30 @@ class Failure:
     @classmethod
     def of(cls, error: BaseException) -> Failure:
         """The failure of a run that has ended with this exception."""
-        lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
-        steps = list(traceback.walk_tb(error.__traceback__))[::-1]
-        own = [each for each in steps if Role.MACHINERY < PROJECT.role_of(each[0]) < Role.CLIENT]
-        place = Place.of(*own[0]) if own else None
-        text = str(error) if isinstance(error, TookTooLong) else "\n".join(lines[:_MOST_LINES])
-        facts = _verdict_of(error), text, line_of(steps), _classes_of(error), is_of_connection(error)
-        role, is_deliberate = _origin_of(error)
-        is_accident = role is Role.MACHINERY or not (is_deliberate or role is Role.CLIENT)
-        slip = place if isinstance(error, _SLIPS) and is_accident else None
-        return cls(*facts, "", place, slip, type(error).__name__, type(error).__module__, is_deliberate)
+        innermost_first = list(traceback.walk_tb(error.__traceback__))[::-1]
+        place = _first_calling_place(innermost_first)
+        raiser, is_deliberate = _origin_of(error)
+        is_slip = isinstance(error, _SLIPS) and _is_accident(raiser, is_deliberate=is_deliberate)
+        return cls(
+            verdict=_verdict_of(error),
+            text=_text_of(error),
+            line=line_of(innermost_first),
+            classes=_classes_of(error),
+            is_of_connection=is_of_connection(error),
+            place=place,
+            slip=place if is_slip else None,
+            kind=type(error).__name__,
+            module=type(error).__module__,
+            is_deliberate=is_deliberate,
+        )
 
     @property
     def headline(self) -> str:
         """The error in one line."""
-        return self.last_error or self.text.partition("\n")[0]
+        if self.last_error:
+            return self.last_error
+        first_line, _, _ = self.text.partition("\n")
+        return first_line
 
     @property
     def is_endless(self) -> bool:
@@ -109,12 +119,35 @@ def is_of_connection(error: BaseException) -> bool:
     if "Cluster cannot be connected" in str(error):  # coredis gives this error no cause.
         return True
     causes = _with_causes(error, also_context=True)
-    return any(not _CONNECTION_ERRORS.isdisjoint(_classes_of(each)) for each in causes)
+    return any(not _CONNECTION_ERRORS.isdisjoint(_classes_of(cause)) for cause in causes)
 
 
 def without_varying(text: str) -> str:
     """The text without the parts that differ between equal runs."""
     return _VARYING.sub("", text)
+
+
+def _text_of(error: BaseException) -> str:
+    """The first lines of the exception's class and message. For our time limit, only the message."""
+    if isinstance(error, TookTooLong):
+        return str(error)
+    lines = "".join(traceback.format_exception_only(error)).strip().splitlines()
+    return "\n".join(lines[:_MOST_LINES])
+
+
+def _first_calling_place(entries: list[tuple[FrameType, int]]) -> Place | None:
+    """The first of these traceback entries that is in a test, a helper or the application."""
+    for frame, line_number in entries:
+        if Role.MACHINERY < PROJECT.role_of(frame) < Role.CLIENT:
+            return Place.of(frame, line_number)
+    return None
+
+
+def _is_accident(raiser: Role, *, is_deliberate: bool) -> bool:
+    """Whether an exception comes neither from the client nor from a `raise` in the code under test."""
+    if raiser is Role.MACHINERY:  # For example, `json.loads(None)` raises TypeError with a `raise`.
+        return True
+    return raiser is not Role.CLIENT and not is_deliberate
 
 
 def _verdict_of(error: BaseException) -> Verdict:
@@ -127,36 +160,48 @@ def _verdict_of(error: BaseException) -> Verdict:
 
 def _origin_of(error: BaseException) -> tuple[Role, bool]:
     """Whose code has raised an exception, and whether with a `raise` statement."""
-    last = error.__traceback__
-    while last is not None and last.tb_next is not None:
-        last = last.tb_next
-    if last is None:
+    innermost = error.__traceback__
+    if innermost is None:
         return Role.APPLICATION, True
-    frame = last.tb_frame
-    return PROJECT.role_of(frame), dis.opname[frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"
+    while innermost.tb_next is not None:
+        innermost = innermost.tb_next
+    frame = innermost.tb_frame
+    instruction = dis.opname[frame.f_code.co_code[innermost.tb_lasti]]
+    return PROJECT.role_of(frame), instruction == "RAISE_VARARGS"
 
 
 def _is_assertion(error: BaseException) -> bool:
+    """Whether this is an AssertionError, or a BaseException such as that of `pytest.fail`."""
     return isinstance(error, AssertionError) or not isinstance(error, Exception)
 
 
 def _classes_of(error: BaseException) -> frozenset[str]:
-    names = frozenset(kind.__name__ for kind in type(error).__mro__)
-    return names | {"AssertionError"} if _is_assertion(error) else names
+    """The names of the exception's class and its bases. Each kind of assertion counts as AssertionError."""
+    names = {base.__name__ for base in type(error).__mro__}
+    if _is_assertion(error):
+        names.add("AssertionError")
+    return frozenset(names)
 
 
 def _with_causes(error: BaseException, *, also_context: bool = False) -> Iterator[BaseException]:
     """Yield the exception, its chain of causes, and the members of exception groups."""
-    waiting, seen = [error], set()
-    while waiting:
-        each = waiting.pop()
-        if id(each) not in seen:
-            seen.add(id(each))
-            yield each
-            waiting += each.exceptions if isinstance(each, BaseExceptionGroup) else []
-            waiting += filter(None, [each.__cause__, each.__context__ if also_context else None])
+    pending = [error]
+    seen = set()
+    while pending:
+        current = pending.pop()
+        if id(current) in seen:
+            continue
+        seen.add(id(current))
+        yield current
+        if isinstance(current, BaseExceptionGroup):
+            pending.extend(current.exceptions)
+        if current.__cause__:
+            pending.append(current.__cause__)
+        if also_context and current.__context__:
+            pending.append(current.__context__)
 
 
 def _is_of_client(error: BaseException) -> bool:
-    packages = {kind.__module__.partition(".")[0] for kind in type(error).__mro__}
+    """Whether this is Python's ConnectionError, or an exception of a Redis client library."""
+    packages = {base.__module__.partition(".")[0] for base in type(error).__mro__}
     return isinstance(error, ConnectionError) or not packages.isdisjoint(CLIENT_LIBRARIES)

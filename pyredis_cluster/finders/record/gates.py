@@ -14,7 +14,7 @@ from unittest.mock import patch
 CLIENTS: Final = ("redis", "valkey")
 _METHODS: Final = (
     # A client must wait before it takes a connection that another call may need.
-    ("client", "{}", "execute_command"),
+    ("client", "{Library}", "execute_command"),
     ("connection", "BlockingConnectionPool", "get_connection"),
     ("connection", "ConnectionPool", "get_connection"),
     ("connection", "Connection", "send_packed_command"),
@@ -40,23 +40,38 @@ GATE: Final[ContextVar[Gate | None]] = ContextVar("gate", default=None)
 def gated(default: Gate) -> Iterator[None]:
     """A context in which the imported client libraries pass `GATE`, or else `default`."""
     with contextlib.ExitStack() as patches:
-        for library, flavour in ((library, flavour) for library in CLIENTS for flavour in ("", ".asyncio")):
-            for module, kind, name in _METHODS:
-                owner = getattr(
-                    sys.modules.get(f"{library}{flavour}.{module}"), kind.format(library.title()), None
-                )
-                if isinstance(owner, type) and inspect.isfunction(method := vars(owner).get(name)):
-                    patches.enter_context(patch.object(owner, name, _behind_gate(method, default)))
+        for library in CLIENTS:
+            for owner, name in _methods_to_gate(library):
+                method = vars(owner)[name]
+                patches.enter_context(patch.object(owner, name, _behind_gate(method, default)))
         yield
 
 
+def _methods_to_gate(library: str) -> Iterator[tuple[type, str]]:
+    """Yield the class and name of each of `_METHODS` that the imported version of a library defines."""
+    for package in (library, f"{library}.asyncio"):
+        for module_name, class_name, method_name in _METHODS:
+            module = sys.modules.get(f"{package}.{module_name}")
+            owner = getattr(module, class_name.format(Library=library.title()), None)
+            if isinstance(owner, type) and inspect.isfunction(vars(owner).get(method_name)):
+                yield owner, method_name
+
+
 def _behind_gate(method: Any, default: Gate) -> Any:
+    """Wrap a blocking or asynchronous method, so that it first waits at the current gate."""
+
+    def current_gate() -> Gate:
+        gate = GATE.get()
+        return default if gate is None else gate
+
     def in_thread(*args: Any, **options: Any) -> Any:
-        (GATE.get() or default).wait()
+        current_gate().wait()
         return method(*args, **options)
 
     async def in_task(*args: Any, **options: Any) -> Any:
-        await (GATE.get() or default).wait_in_task()
+        await current_gate().wait_in_task()
         return await method(*args, **options)
 
-    return wraps(method)(in_task if inspect.iscoroutinefunction(inspect.unwrap(method)) else in_thread)
+    if inspect.iscoroutinefunction(inspect.unwrap(method)):
+        return wraps(method)(in_task)
+    return wraps(method)(in_thread)

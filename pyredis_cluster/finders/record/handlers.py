@@ -6,43 +6,77 @@ import ast
 import builtins
 import linecache
 import traceback
+from collections.abc import Iterator
 from functools import lru_cache
-from types import FrameType
+from types import CodeType, FrameType
 
 from pyredis_cluster.finders.project import PROJECT, Place, Role
 
 
 def handlers_of(error: BaseException, role: Role) -> tuple[Place | None, Place | None]:
-    """The `handler` and `missed_handler` of a `Break`. The traceback begins where the error was caught."""
-    steps = [each for each in traceback.walk_tb(error.__traceback__) if PROJECT.role_of(each[0]) is role]
-    if not steps or role is Role.CLIENT:
+    """The outermost line with this role that an error has reached, and the innermost `except` that missed it.
+
+    These are the `handler` and `missed_handler` of a `Break`.
+    """
+    if role is Role.CLIENT:
         return None, None
-    users = [each for each in steps if PROJECT.file_of(each[0]).is_users]
-    missed = [(frame, line) for frame, at in users or steps if (line := _missed_handler(frame, at, error))]
-    return Place.of(*steps[0]), Place.of(*missed[-1]) if missed else None
+    all_entries = traceback.walk_tb(error.__traceback__)
+    entries = [(frame, line) for frame, line in all_entries if PROJECT.role_of(frame) is role]
+    if not entries:
+        return None, None
+    handler = Place.of(*entries[0])  # A traceback begins where the error was caught.
+    project_entries = [(frame, line) for frame, line in entries if PROJECT.file_of(frame).is_users]
+    if project_entries:  # Otherwise an installed package is under test.
+        entries = project_entries
+    for frame, line in reversed(entries):
+        missed_line = _missed_handler(frame, line, error)
+        if missed_line is not None:
+            return handler, Place.of(frame, missed_line)
+    return handler, None
 
 
-def _missed_handler(frame: FrameType, line: int, error: BaseException) -> int:
-    """The line of an `except ConnectionError` around `line` that means the built-in class; else 0."""
+def _missed_handler(frame: FrameType, line: int, error: BaseException) -> int | None:
+    """The line of an `except ConnectionError` around `line` that names Python's class, not the client's."""
     if type(error).__name__ != "ConnectionError":
-        return 0
-    code, found = frame.f_code, 0
-    for statement in _try_statements("".join(linecache.getlines(code.co_filename))):
-        if code.co_firstlineno <= statement.lineno <= line <= (statement.body[-1].end_lineno or 0):
-            for handler in statement.handlers:
-                for node in getattr(handler.type, "elts", [handler.type]):
-                    name = getattr(node, "id", "")
-                    is_own = name in frame.f_globals or name in code.co_varnames + code.co_freevars
-                    if is_own or isinstance(error, getattr(builtins, name, BaseException)):
-                        return 0  # This clause may be the one for the client's errors.
-                    found = handler.lineno if name == "ConnectionError" else found
-    return found
+        return None
+    missed_line = None
+    for handler in _handlers_around(frame.f_code, line):
+        caught = handler.type.elts if isinstance(handler.type, ast.Tuple) else [handler.type]
+        for expression in caught:
+            # A bare `except`, or one with `redis.RedisError`, may be the clause for the client's errors.
+            if not isinstance(expression, ast.Name) or _may_catch(expression.id, frame, error):
+                return None
+            if expression.id == "ConnectionError":
+                missed_line = handler.lineno
+    return missed_line
+
+
+def _may_catch(name: str, frame: FrameType, error: BaseException) -> bool:
+    """Whether `except name` may catch an error. Only a built-in class can be ruled out."""
+    code = frame.f_code
+    if name in frame.f_globals or name in code.co_varnames or name in code.co_freevars:
+        return True
+    return isinstance(error, getattr(builtins, name, BaseException))
+
+
+def _handlers_around(code: CodeType, line: int) -> Iterator[ast.ExceptHandler]:
+    """Yield the `except` clauses of a function's `try` blocks that contain a line, outermost first."""
+    source = "".join(linecache.getlines(code.co_filename))
+    for statement in _try_statements(source):
+        last_line = statement.body[-1].end_lineno
+        assert last_line is not None
+        is_in_function = statement.lineno >= code.co_firstlineno
+        if is_in_function and statement.lineno <= line <= last_line:
+            yield from statement.handlers
 
 
 @lru_cache(maxsize=64)
 def _try_statements(source: str) -> list[ast.Try]:
+    """All `try` statements of a file. To save time, none if it does not mention ConnectionError."""
+    if "ConnectionError" not in source:
+        return []
     try:
-        nodes = ast.walk(ast.parse(source)) if "ConnectionError" in source else ()
+        tree = ast.parse(source)
     except SyntaxError:  # The file is a template, or has been edited meanwhile.
         return []
-    return [node for node in nodes if isinstance(node, ast.Try)]
+    return [node for node in ast.walk(tree) if isinstance(node, ast.Try)]

@@ -28,27 +28,37 @@ States = Mapping[bytes, KeyState | None]
 
 
 def states_of(db: Database, keys: Iterable[bytes], *, is_exact: bool = False) -> States:
-    """Copy these keys. Unless that `is_exact`, it is O(1) for each, and a large key has only its size."""
-    states: dict[bytes, KeyState | None] = dict.fromkeys(keys)
-    for key in states:
-        if (value := db.peek_only(key)) is not None:
-            kind, size = value.type_name.decode(), len(value)
-            is_small = not value.knows_size and size <= (MOST_BYTES if kind == "string" else _MOST_ELEMENTS)
-            items = tuple(_items_of(kind, value)) if is_small or is_exact else None
-            states[key] = KeyState(kind, key in db.expires, size, items)
-    return states
+    """Copy these keys. Without `is_exact`, this is O(1) for each, and a large key has only its size."""
+    distinct_keys = dict.fromkeys(keys)
+    return {key: _state_of(db, key, is_exact=is_exact) for key in distinct_keys}
+
+
+def _state_of(db: Database, key: bytes, *, is_exact: bool) -> KeyState | None:
+    value = db.peek_only(key)
+    if value is None:
+        return None
+    kind = value.type_name.decode()
+    size = len(value)
+    size_limit = MOST_BYTES if kind == "string" else _MOST_ELEMENTS
+    # If a value counts its own bytes, its length does not tell how large it is.
+    is_small = not value.knows_size and size <= size_limit
+    items = None
+    if is_small or is_exact:
+        items = tuple(_items_of(kind, value))
+    return KeyState(kind, has_ttl=key in db.expires, size=size, items=items)
 
 
 def _items_of(kind: str, value: Any) -> Iterable[tuple[Value, Value]]:
+    """The elements of a key, each with its value or score. Other types have only a hash of their dump."""
     match kind:
         case "string":
             return [(shortened(value.data), None)]
         case "list":
-            return ((shortened(each), None) for each in value)
+            return ((shortened(data), None) for data in value)
         case "set":
             return sorted(value.members.items())
         case "hash":
-            return ((name, shortened(each)) for name, each in sorted(value.fields.items()))
+            return ((name, shortened(data)) for name, data in sorted(value.fields.items()))
         case "zset":
             return sorted(value.scores.items())
     return [(None, hash(dump_payload(value, compress=False)))]

@@ -35,13 +35,21 @@ def last_error(lines: Sequence[str]) -> str:
 def last_exception(lines: Sequence[str], codes: Collection[str]) -> str:
     """The last line with one of the servers' error `codes`, or else with an error, wherever it is."""
     quoting = [line for line in lines if any(f"{code} " in line for code in codes)]
-    return next(reversed(quoting or [*filter(_ERROR.search, lines)] or [*filter(_MESSAGE.search, lines)]), "")
+    if quoting:
+        return quoting[-1]
+    for pattern in (_ERROR, _MESSAGE):
+        for line in reversed(lines):
+            if pattern.search(line):
+                return line
+    return ""
 
 
 def classes_in(error: str) -> frozenset[str]:
     """The names of the exception classes that the line of an error stands for, with their known bases."""
-    names = {*_CLASS.findall(error), *(_BY_CODE[word] for word in error.split() if word in _BY_CODE)}
-    return frozenset(names | {_BASES.get(name, name) for name in names})
+    names = set(_CLASS.findall(error))
+    names.update(_BY_CODE[word] for word in error.split() if word in _BY_CODE)
+    bases = {_BASES[name] for name in names if name in _BASES}
+    return frozenset(names | bases)
 
 
 def reads_like_break(error: str) -> bool:

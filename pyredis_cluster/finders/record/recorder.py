@@ -7,8 +7,8 @@ import zlib
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from functools import reduce
-from typing import TYPE_CHECKING, Any, Final
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.execution.declarations.command import WRITE
 from pyredis_cluster.finders.faults import Fault
@@ -28,6 +28,15 @@ _REFUSALS: Final = frozenset(map(ErrorReply, ("MOVED", "ASK", "LOADING", "TRYAGA
 """After these replies, the node's data says nothing about the keys."""
 
 
+class _Running(NamedTuple):
+    """A request that has begun to run, with the states that its keys had `before`."""
+
+    number: int
+    db: Database
+    is_exact: bool
+    before: dict[bytes, KeyState | None]
+
+
 class Recorder:
     """Collects `requests` in the servers' loop. If it `is_detailed`, they get replies and key states."""
 
@@ -36,29 +45,30 @@ class Recorder:
         self.requests: list[Sent] = []
         self._occurrences: Counter[str] = Counter()
         self._queued: dict[object, list[tuple[int, Arrival]]] = {}
-        self._running: tuple[int, Database, bool] | None = None
+        """The numbers and requests in the open transaction of each connection."""
+        self._running: _Running | None = None
         """The request whose `after` is still missing. A script may go on after its handler has returned."""
-        self._before: dict[bytes, KeyState | None] = {}
 
     def add(self, arrival: Arrival, faults: Iterable[Fault] = ()) -> Sent:
-        """Number a request that has not run yet."""
-        command, requests = arrival.entry.command.name.lower().replace("|", "-"), arrival.requests
+        """Number and record a request that has not run yet. `faults` are those that are possible at it."""
+        command = arrival.entry.command.name.lower().replace("|", "-")
+        requests = arrival.requests
         sent = Sent(
-            len(self.requests) + 1,
-            self._next(command),
-            tuple(tuple(word[:_KEPT] for word in argv[:_KEPT]) for argv in requests[:_KEPT]),
-            hash(tuple(map(_identity_of, requests))),
-            arrival.keys,
-            tuple(faults),
+            number=len(self.requests) + 1,
+            moment=self._next_moment(command),
+            words=tuple(map(_beginning_of, requests[:_KEPT])),
+            digest=hash(tuple(map(_identity_of, requests))),
+            keys=arrival.keys,
+            faults=tuple(faults),
             connection=arrival.connection,
-            exact=self._next(f"{command}@{arrival.use}"),
+            exact=self._next_moment(f"{command}@{arrival.use}"),
             is_claim=arrival.is_claim,
             is_pipelined=bool(arrival.session.out),
         )
         self.requests.append(sent)
         return sent
 
-    def _next(self, name: str) -> Moment:
+    def _next_moment(self, name: str) -> Moment:
         self._occurrences[name] += 1
         return Moment(name, self._occurrences[name])
 
@@ -69,85 +79,127 @@ class Recorder:
         return self.requests[sent.number - 2]  # Numbers begin at 1.
 
     def update(self, number: int, **fields: Any) -> None:
-        """Add what has become known about a request."""
+        """Replace the record of a request by a copy with these fields."""
         self.requests[number - 1] = replace(self.requests[number - 1], **fields)
 
     def execute(self, arrival: Arrival, number: int, *, is_exact: bool) -> None:
-        """Execute a request that was added. With `is_exact`, even large keys are copied."""
+        """Execute a request that was added. With `is_exact`, even the large keys of a write are copied."""
         self.finish()
-        session, is_queued, begin = arrival.session, arrival.is_queued, len(arrival.session.out)
+        session = arrival.session
+        is_queued = arrival.is_queued
+        reply_start = len(session.out)
         if self.is_detailed and not is_queued:
-            self._running, self._before = (number, session.call.db, is_exact and arrival.may_write), {}
+            self._running = _Running(
+                number, session.call.db, is_exact=is_exact and arrival.may_write, before={}
+            )
             self.note_keys(arrival.keys)
         has_written = arrival.run()
         self.update(number, has_written=has_written, ending=arrival.ending)
-        if self.is_detailed and is_queued:
-            self._queued.setdefault(arrival.connection, []).append((number, arrival))
-        elif self.is_detailed and session.out[begin:]:
-            self._note_reply(number, arrival, _parsed(session.out[begin:]), has_written)
+        if self.is_detailed:
+            if is_queued:
+                self._queued.setdefault(arrival.connection, []).append((number, arrival))
+            elif reply_chunks := session.out[reply_start:]:
+                self._note_reply(number, arrival, _parsed(reply_chunks), has_written)
+        # A client that is blocked, but not on keys, may be running a script that changes more keys.
         if session.blocked is None or session.blocked.places:
             self.finish()
 
     def _note_reply(self, number: int, arrival: Arrival, reply: Value, has_written: bool) -> None:
-        command = arrival.entry.command
-        if reply in _REFUSALS:
-            self._before = {}
-        if isinstance(reply, ErrorReply) or command.group == "transactions":
-            effect = Effect.NONE
-        elif has_written and arrival.may_write:
-            effect = Effect.CHANGE
-        else:
-            effect = Effect.NO_CHANGE if command.flags & WRITE else Effect.READ
-        self.update(number, reply=reply, effect=effect)
-        queued = self._queued.pop(arrival.connection, [])
-        replies = [reply] * len(queued) if isinstance(reply, Digest) else reply
-        for each, its_reply in zip(
-            queued, replies if isinstance(replies, tuple | list) else (), strict=False
-        ):
-            self._note_reply(*each, its_reply, has_written)
+        """Record the reply and effect of a request, and after EXEC those of its queued requests."""
+        running = self._running
+        if running is not None and reply in _REFUSALS:
+            running.before.clear()
+        self.update(number, reply=reply, effect=_effect_of(arrival, reply, has_written))
+        queued = self._queued.pop(arrival.connection, None)
+        if queued is None:
+            return
+        replies = _replies_in_transaction(reply, len(queued))
+        for (queued_number, queued_arrival), queued_reply in zip(queued, replies, strict=False):
+            self._note_reply(queued_number, queued_arrival, queued_reply, has_written)
 
     def note_keys(self, keys: list[bytes]) -> None:
         """Record keys that the running request is about to use. A script need not have declared them."""
-        if self._running is not None:
-            _, db, is_exact = self._running
-            self._before.update(
-                states_of(db, (key for key in keys if key not in self._before), is_exact=is_exact)
-            )
+        running = self._running
+        if running is None:
+            return
+        new_keys = [key for key in keys if key not in running.before]
+        running.before.update(states_of(running.db, new_keys, is_exact=running.is_exact))
 
     def finish(self) -> None:
-        """Complete the record of the latest request."""
-        if (running := self._running) is not None:
-            (number, db, is_exact), before, self._running = running, self._before, None
-            has_written = self.requests[number - 1].has_written
-            self.update(
-                number,
-                before=before,
-                after=states_of(db, before, is_exact=is_exact) if has_written else before,
-            )
+        """Complete the record of the latest request with the states of its keys before and after it."""
+        running = self._running
+        if running is None:
+            return
+        self._running = None
+        if self.requests[running.number - 1].has_written:
+            after = states_of(running.db, running.before, is_exact=running.is_exact)
+        else:
+            after = running.before
+        self.update(running.number, before=running.before, after=after)
+
+
+def _effect_of(arrival: Arrival, reply: Value, has_written: bool) -> Effect:
+    """Classify a request that has run. For a queued one, `has_written` refers to its whole transaction."""
+    command = arrival.entry.command
+    if isinstance(reply, ErrorReply) or command.group == "transactions":
+        return Effect.NONE
+    if has_written and arrival.may_write:
+        return Effect.CHANGE
+    if command.flags & WRITE:
+        return Effect.NO_CHANGE
+    return Effect.READ
+
+
+def _replies_in_transaction(reply: Value, count: int) -> Sequence[Value]:
+    """Split the reply to EXEC into those of its `count` requests. An aborted transaction has none."""
+    if isinstance(reply, Digest):  # It was too large to parse, so its digest stands for each part.
+        return [reply] * count
+    if isinstance(reply, tuple):
+        return reply
+    return ()
+
+
+def _beginning_of(argv: list[bytes]) -> tuple[bytes, ...]:
+    """The first bytes of the first words of a request."""
+    return tuple(word[:_KEPT] for word in argv[:_KEPT])
 
 
 def _identity_of(argv: list[bytes]) -> tuple[bytes, ...]:
-    """A client may repeat an EVALSHA as EVAL."""
+    """The words by which a retry is recognized. Scripts go by SHA-1: a client may repeat EVALSHA as EVAL."""
     name = argv[0].lower()
     if name in (b"eval", b"eval_ro"):
-        return hashlib.sha1(argv[1], usedforsecurity=False).hexdigest().encode(), *argv[2:]
-    return tuple(argv[1:] if name.startswith(b"evalsha") else argv)
+        sha = hashlib.sha1(argv[1], usedforsecurity=False).hexdigest().encode()
+        return (sha, *argv[2:])
+    if name in (b"evalsha", b"evalsha_ro"):
+        return tuple(argv[1:])
+    return tuple(argv)
 
 
 def _parsed(chunks: Sequence[bytes]) -> Value:
-    if (size := sum(map(len, chunks))) > MOST_BYTES:
-        return Digest(size, reduce(lambda checksum, chunk: zlib.crc32(chunk, checksum), chunks, 0))
+    """The value of an encoded reply; for a large one, only its size and checksum."""
+    size = sum(map(len, chunks))
+    if size > MOST_BYTES:
+        checksum = 0
+        for chunk in chunks:
+            checksum = zlib.crc32(chunk, checksum)
+        return Digest(size, checksum)
+    encoded = b"".join(chunks)
     reader = hiredis.Reader()
-    reader.feed(b"".join(chunks))
+    reader.feed(encoded)
     try:
         return _frozen(reader.gets())
     except (hiredis.ProtocolError, TypeError):  # hiredis cannot represent every reply of RESP3.
-        return b"".join(chunks)
+        return encoded
 
 
 def _frozen(reply: Any) -> Value:
+    """A hashable form of a parsed reply. A map is flattened as in RESP2, and an error keeps only its code."""
     if isinstance(reply, dict):
-        reply = [each for pair in reply.items() for each in pair]
+        return tuple(map(_frozen, chain.from_iterable(reply.items())))
     if isinstance(reply, list | set):
         return tuple(map(_frozen, reply))
-    return ErrorReply(str(reply).partition(" ")[0]) if isinstance(reply, Exception) else reply
+    if isinstance(reply, Exception):
+        code, _, _ = str(reply).partition(" ")
+        return ErrorReply(code)
+    scalar: Value = reply
+    return scalar

@@ -44,22 +44,45 @@ class Span:
         """Whether the test, or a function beside it, has called into the application here."""
         return self.parent is not None and self.parent.role < self.role < Role.CLIENT
 
+    @property
+    def is_view(self) -> bool:
+        """Whether installed code, such as a web framework, has called into the project here."""
+        return self.is_users and self.parent is not None and not self.parent.is_users
+
     def operation(self) -> Span:
-        """This span, or the operation of a client that has waited for this task of its own."""
+        """This span; or, if it is a task that a client has started and awaited, that client's operation."""
         parent = self.parent
-        is_own_task = parent and self.is_root and parent.role is self.role is Role.CLIENT
-        return parent.operation() if parent and is_own_task and self.ended <= parent.ended else self
+        if parent is None or not self.is_root:
+            return self
+        is_task_of_client = self.role is Role.CLIENT and parent.role is Role.CLIENT
+        if is_task_of_client and self.ended <= parent.ended:
+            return parent.operation()
+        return self
 
     def call(self) -> Span:
-        """The span of the call to which this one belongs. What outlives a call is no part of it."""
-        parent, during = self.parent, self.during
-        if self.is_from_test or (parent is not None and parent.role is Role.TEST):
+        """The span of the call to which this one belongs. Work that outlives a call is no part of it."""
+        parent = self.parent
+        if parent is None:
+            return self._surrounding_call(default=self)
+        if self.is_from_test or parent.role is Role.TEST:
             return self
-        is_within = parent is not None and (not self.is_root or self.ended <= parent.ended)
-        outer = parent.call() if parent is not None and (is_within or self.role is Role.CLIENT) else self
-        if is_within and (outer.is_from_test or (self.role is Role.CLIENT and not self.is_root)):
-            return outer
-        return during if during is not None and self.ended < during.ended else outer
+        outlives_parent = self.is_root and self.ended > parent.ended
+        if outlives_parent:
+            if self.role is Role.CLIENT:  # An operation that nobody has awaited still has a caller.
+                return self._surrounding_call(default=parent.call())
+            return self._surrounding_call(default=self)
+        parents_call = parent.call()
+        is_direct_operation = self.role is Role.CLIENT and not self.is_root
+        if parents_call.is_from_test or is_direct_operation:
+            return parents_call
+        # The parent is background work, such as a server that handles a request of the test.
+        return self._surrounding_call(default=parents_call)
+
+    def _surrounding_call(self, default: Span) -> Span:
+        """The test's call that began before this span and ended after it, or else `default`."""
+        if self.during is not None and self.ended < self.during.ended:
+            return self.during
+        return default
 
 
 def assemble(
@@ -67,41 +90,67 @@ def assemble(
 ) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
     """The calls that have sent these requests or met these exceptions, and their connection errors."""
     requests: dict[Span, list[Sent]] = defaultdict(list)
-    operations: dict[Span, dict[Span, None]] = defaultdict(dict)
-    broken = [
-        (span, error) for span, error in errors if span.role is Role.CLIENT and span.operation() is span
-    ]
+    operations: dict[Span, list[Span]] = defaultdict(list)
     for sent, span in senders.items():
-        operation, call = span.operation(), span.call()
-        operations[call][operation] = None
-        for each in {operation, call}:
-            requests[each].append(sent)
-    for span, _ in broken:
-        operations[span.call()][span] = None
-    view_errors = {span.call(): span.facts["error"] for span, _ in errors if span.role is not Role.CLIENT}
+        operation = span.operation()
+        call = span.call()
+        operations[call].append(operation)
+        requests[call].append(sent)
+        if operation is not call:
+            requests[operation].append(sent)
 
-    def record(span: Span) -> Call:
-        is_detached = span.is_root and span.parent is not None and span.parent.role >= span.role
-        known = {"role": span.role, "place": span.place, "is_root": span.is_root, "ended": span.ended}
-        return Call(tuple(requests[span]), is_detached=is_detached, **span.facts | known)
+    view_errors: dict[Span, Failure] = {}
+    connection_errors = []
+    for span, error in errors:
+        if span.role is not Role.CLIENT:
+            view_errors[span.call()] = span.facts["error"]
+        elif span.operation() is span:  # The client may still handle an error in a task of its own.
+            operations[span.call()].append(span)
+            connection_errors.append((span, error))
 
     calls = {}
-    for span, inner in operations.items():
-        own = tuple(record(each) for each in inner if each is not span)
-        blocks_loop = any(each.blocks_loop for each in own)
-        calls[span] = replace(
-            record(span), operations=own, view_error=view_errors.get(span), blocks_loop=blocks_loop
+    for call, spans in operations.items():
+        distinct_spans = dict.fromkeys(spans)
+        records = tuple(_record_of(span, requests[span]) for span in distinct_spans if span is not call)
+        calls[call] = replace(
+            _record_of(call, requests[call]),
+            operations=records,
+            view_error=view_errors.get(call),
+            blocks_loop=any(record.blocks_loop for record in records),
         )
-    breaks = [
-        Break(calls[span.call()], Failure.of(error), *handlers_of(error, span.call().role), _is_fatal(span))
-        for span, error in broken
-    ]
-    return tuple(calls.values()), tuple(breaks)
+    breaks = tuple(_break_of(span, error, calls[span.call()]) for span, error in connection_errors)
+    return tuple(calls.values()), breaks
+
+
+def _record_of(span: Span, requests: Sequence[Sent]) -> Call:
+    """The record of a call or operation, without any inner operations."""
+    is_detached = span.is_root and span.parent is not None and span.parent.role >= span.role
+    return Call(
+        tuple(requests),
+        role=span.role,
+        place=span.place,
+        ended=span.ended,
+        is_root=span.is_root,
+        is_detached=is_detached,
+        **span.facts,
+    )
+
+
+def _break_of(operation: Span, error: BaseException, call: Call) -> Break:
+    """The record of a connection error that an operation of `call` has raised."""
+    handler, missed_handler = handlers_of(error, call.role)
+    return Break(
+        call, Failure.of(error), handler=handler, missed_handler=missed_handler, is_fatal=_is_fatal(operation)
+    )
 
 
 def _is_fatal(operation: Span) -> bool:
+    """Whether a thread or task has ended with the connection error of this operation, or right after it."""
+    if operation.is_root:
+        return True
     call = operation.call()
-    has_raised = "error" in call.facts and call.facts["error"].is_of_connection
-    return operation.is_root or (
-        call.is_root and (has_raised or call.ended_s < operation.ended_s + _AT_ONCE_S)
-    )
+    if not call.is_root:
+        return False
+    if "error" in call.facts and call.facts["error"].is_of_connection:
+        return True
+    return call.ended_s < operation.ended_s + _AT_ONCE_S

@@ -42,7 +42,8 @@ class Tracer:
     def __init__(self, on_swallowed: Callable[[], object] = lambda: None) -> None:
         """`on_swallowed` is called when a call returns normally after a connection error."""
         self.on_swallowed = on_swallowed
-        self.is_on, self._thread = False, threading.get_ident()
+        self.is_on = False
+        self._thread = threading.get_ident()
         self.ticks = itertools.count(1)
         self.errors: list[tuple[Span, BaseException]] = []
         """The connection errors of operations, and the exceptions of views."""
@@ -53,18 +54,22 @@ class Tracer:
         """The test's calls that have not ended."""
         self._occurrences: Counter[Place] = Counter()
         self._starters: WeakKeyDictionary[Thread, _Watch | None] = WeakKeyDictionary()
+        """The watched frame that has started each thread."""
 
     @contextlib.contextmanager
     def tracing(self) -> Iterator[None]:
-        """A context that replaces any other trace function."""
-        before, for_threads = sys.gettrace(), threading.gettrace()
-        usual_start, usual_submit = Thread.start, ThreadPoolExecutor.submit
+        """A context that traces this thread, new threads and executors, in place of any other tracer."""
+        usual_trace = sys.gettrace()
+        usual_thread_trace = threading.gettrace()
+        usual_start = Thread.start
+        usual_submit = ThreadPoolExecutor.submit
 
         @wraps(usual_start)
         def start(thread: Thread) -> None:
             if thread.ident is None:
                 # A thread that a fault leaves behind must not block the exit, or print after the report.
-                thread.daemon, vars(thread)["_invoke_excepthook"] = True, lambda thread: None
+                thread.daemon = True
+                vars(thread)["_invoke_excepthook"] = lambda thread: None
                 self._starters[thread] = self._current()
             usual_start(thread)
 
@@ -83,92 +88,139 @@ class Tracer:
                 yield
             finally:
                 self.is_on = False
-                sys.settrace(before)
-                threading.settrace(for_threads)
+                sys.settrace(usual_trace)
+                threading.settrace(usual_thread_trace)
 
     def note_sender(self, number: int, stacks: Iterable[Stack]) -> None:
-        """Note which of the watched frames has sent a request, if these stacks agree on that."""
-        watches: list[list[Any]] = [[frame.f_trace for frame in stack] for stack in stacks]
-        spans = ([x.span for x in each if type(x) is _Watch and x.tracer is self] for each in watches)
-        operations = {each[0].operation() for each in spans if each and each[0].role is not Role.TEST}
+        """Note which operation has sent the request with this number, if the stacks agree on that."""
+        operations = set()
+        for stack in stacks:
+            span = self._innermost_span(stack)
+            if span is not None and span.role is not Role.TEST:
+                operations.add(span.operation())
         if len(operations) == 1:
             self.senders[number] = operations.pop()
 
+    def _innermost_span(self, stack: Stack) -> Span | None:
+        """The span of the innermost frame that this tracer watches."""
+        for frame in stack:
+            watch = frame.f_trace
+            if type(watch) is _Watch and watch.tracer is self:
+                return watch.span
+        return None
+
     def calls(self, requests: Sequence[Sent]) -> tuple[tuple[Call, ...], tuple[Break, ...]]:
         """The calls and connection errors of the run. Call this once, after `tracing`."""
-        errors, self.errors = self.errors, []
-        return assemble({x: self.senders[x.number] for x in requests if x.number in self.senders}, errors)
+        errors = self.errors
+        self.errors = []  # Their tracebacks would keep the test's objects alive.
+        senders = {sent: self.senders[sent.number] for sent in requests if sent.number in self.senders}
+        return assemble(senders, errors)
 
     def wait(self) -> None:
-        """As a `Gate`, begin to trace a thread that is older than the test, with its running frames."""
-        if self.is_on and sys.gettrace() != self._on_call and threading.get_ident() != self._thread:
-            sys.settrace(None)
-            for frame in reversed(frames_from(sys._getframe(1))):
-                frame.f_trace = None
-                frame.f_trace = self._on_call(frame)
-            sys.settrace(self._on_call)
+        """As a `Gate`, begin to trace a thread that is older than the test. This never blocks."""
+        is_traced = sys.gettrace() == self._on_call
+        if not self.is_on or is_traced or threading.get_ident() == self._thread:
+            return
+        sys.settrace(None)
+        # Treat the running frames as if they began now, outermost first.
+        for frame in reversed(frames_from(sys._getframe(1))):
+            frame.f_trace = None  # Otherwise `_on_call` would take it for a resumed frame.
+            frame.f_trace = self._on_call(frame)
+        sys.settrace(self._on_call)
 
     async def wait_in_task(self) -> None:
-        """The same in a task."""
+        """As a `Gate`, begin to trace the thread of the current task. This never suspends."""
         self.wait()
 
     def _work_for(self, submitter: _Watch | None, work: Any, /, *args: Any, **options: Any) -> Any:
+        """In an executor's thread, trace `work` as a part of the frame that has submitted it."""
         _CURRENT.set(submitter)
         if self.is_on:
             sys.settrace(self._on_call)
         return work(*args, **options)
 
     def _current(self) -> _Watch | None:
+        """The innermost watched frame of this thread or task, or else the one that has started the thread."""
         watch = _CURRENT.get()
-        return watch if watch and watch.tracer is self else self._starters.get(threading.current_thread())
+        if watch is not None and watch.tracer is self:
+            return watch
+        return self._starters.get(threading.current_thread())
 
     def _on_call(self, frame: FrameType, event: str = "", argument: object = None) -> Any:
+        """The global trace function. Returns the `_Watch` of a frame that has a span, and None for others.
+
+        Python calls this for every frame, so the common cases return first.
+        """
         if frame.f_trace is not None:  # A coroutine or generator is resumed.
             return frame.f_trace.enter() if type(frame.f_trace) is _Watch else None
-        file, outer = PROJECT.file_of(frame), frame.f_back
+        file = PROJECT.file_of(frame)
         if file.role is Role.MACHINERY:
             return None
         if not self.is_on:
             if threading.get_ident() != self._thread:
                 sys.settrace(None)  # This thread has outlived its test.
-        elif (
-            file.role is Role.HELPER
-            or outer is None
-            or PROJECT.file_of(outer)[1:] != file[1:]
-            or outer.f_code.co_qualname in frameworks.TRANSPARENT
-        ):
-            span = self._span_for(frame)
-            return span and self.watch(span, frame)
-        return None
+            return None
+        outer = frame.f_back
+        # A test file has both tests and helpers, so the role can change within it.
+        if outer is not None and file.role is not Role.HELPER:
+            outer_file = PROJECT.file_of(outer)
+            is_same_kind = outer_file.role is file.role and outer_file.is_users == file.is_users
+            if is_same_kind and outer.f_code.co_qualname not in frameworks.TRANSPARENT:
+                return None
+        span = self._span_for(frame)
+        if span is None:
+            return None
+        return self.watch(span, frame)
 
     def _span_for(self, frame: FrameType) -> Span | None:
-        role, is_users = PROJECT.role_of(frame), PROJECT.file_of(frame).is_users
-        loop, watch = asyncio._get_running_loop(), self._current()
-        runner, parent = (
-            (threading.get_ident(), loop and id(asyncio.current_task(loop))),
-            watch.span if watch else None,
-        )
+        """A new span for a frame that begins; None if the frame is only a part of the current span."""
         if frame.f_code.co_qualname in frameworks.TRANSPARENT:
             return None
-        if role is Role.TEST and self.running and PROJECT.file_of(frame).role is Role.TEST:
-            role = Role.HELPER  # A view in conftest.py is a part of its call.
-        elif role is Role.TEST and parent is not None and parent.parent is None:
-            parent.role = Role.TEST  # It only runs the test, as Django's TestCase does.
+        file = PROJECT.file_of(frame)
+        role = PROJECT.role_of(frame)
+        runner = _current_runner()
+        watch = self._current()
+        parent = watch.span if watch is not None else None
+        if role is Role.TEST:
+            if self.running and file.role is Role.TEST:
+                role = Role.HELPER  # A view in conftest.py is a part of its call.
+            elif parent is not None and parent.parent is None:
+                parent.role = Role.TEST  # It only runs the test, as Django's TestCase does.
         if parent is not None and Role.TEST < role <= parent.role:
-            is_view = is_users and not parent.is_users and parent.role is Role.APPLICATION
-            if runner == parent.runner and not (is_view or _is_wrapped_command(frame)):
+            # Control comes no closer to Redis here. Only a thread, task, view or wrapped command gets a span.
+            is_view = file.is_users and not parent.is_users and parent.role is Role.APPLICATION
+            if runner == parent.runner and not is_view and not _is_wrapped_command(frame):
                 return None
-            role = max(role, min(parent.role, Role.APPLICATION))
-        self._occurrences[place := Place.of(frame)] += 1
-        is_async = bool(frame.f_code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
-        facts = {
-            "occurrence": self._occurrences[place],
+            if role is Role.HELPER and parent.role >= Role.APPLICATION:
+                role = Role.APPLICATION  # A callback in a test file works for the application.
+        place = Place.of(frame)
+        self._occurrences[place] += 1
+        return Span(
+            facts=self._first_facts(frame, occurrence=self._occurrences[place]),
+            role=role,
+            place=place,
+            is_users=file.is_users,
+            runner=runner,
+            parent=parent,
+            during=self._latest_running_call(),
+        )
+
+    def _first_facts(self, frame: FrameType, occurrence: int) -> dict[str, Any]:
+        """The fields of a `Call` that are known when its frame begins."""
+        code = frame.f_code
+        is_async = bool(code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
+        is_blocking = not is_async and code.co_name != "__await__"
+        return {
+            "occurrence": occurrence,
             "began": next(self.ticks),
             "is_async": is_async,
-            "is_generator": bool(frame.f_code.co_flags & _GENERATOR),
-            "blocks_loop": loop is not None and not is_async and frame.f_code.co_name != "__await__",
+            "is_generator": bool(code.co_flags & _GENERATOR),
+            "blocks_loop": is_blocking and asyncio._get_running_loop() is not None,
         }
-        return Span(facts, role, place, is_users, runner, parent, next(iter(self.running[-1:]), None))
+
+    def _latest_running_call(self) -> Span | None:
+        running = self.running[-1:]  # A copy, because another thread may end the call at any time.
+        return running[0] if running else None
 
     def watch(self, span: Span, frame: FrameType) -> Any:
         """The local trace function for the frame of a new span."""
@@ -181,8 +233,18 @@ class Tracer:
         """Called when the frame of a span has returned or raised."""
 
 
+def _current_runner() -> tuple[int, int | None]:
+    """The ids of the current thread and task."""
+    loop = asyncio._get_running_loop()
+    task_id = id(asyncio.current_task(loop)) if loop else None
+    return threading.get_ident(), task_id
+
+
 def _is_wrapped_command(frame: FrameType) -> bool:
-    """A project's wrapper of `execute_command` runs within an operation, but may handle its errors."""
+    """Whether a frame is a client's `execute_command` that code outside the client has called.
+
+    Such a wrapper runs within an operation, but may handle its errors.
+    """
     if frame.f_code.co_name != "execute_command" or PROJECT.role_of(frame) is not Role.CLIENT:
         return False
     outer = frame.f_back
@@ -195,74 +257,117 @@ class _Watch:
     """The local trace function of a span's frame, which records how the frame ends."""
 
     def __init__(self, tracer: Tracer, span: Span) -> None:
-        self.tracer, self.span, self._outer = tracer, span, _CURRENT.get()
-        self._began_s, self._first_activity = real_time.monotonic(), self._activity
+        self.tracer = tracer
+        self.span = span
+        self._outer = _CURRENT.get()
+        self._began_s = real_time.monotonic()
+        self._first_activity = self._activity
         self._error: BaseException | None = None
         self._raised_at = -1
+        """The offset of the instruction at which `_error` was raised."""
         self._has_yielded = False
 
     @property
     def _activity(self) -> int:
+        """The number of requests and errors that the tracer has noted so far."""
         return len(self.tracer.senders) + len(self.tracer.errors)
 
     def enter(self) -> _Watch:
         """Make this the current span, when its frame begins or is resumed."""
-        if self._has_yielded:
-            self._outer, self._has_yielded = _CURRENT.get(), False
+        if self._has_yielded:  # A generator may be resumed by another caller each time.
+            self._outer = _CURRENT.get()
+            self._has_yielded = False
         _CURRENT.set(self)
         return self
 
     def __call__(self, frame: FrameType, event: str, argument: Any) -> Any:
-        if event == "exception" and not issubclass(argument[0], StopIteration | StopAsyncIteration):
-            self._error, self._raised_at = argument[1], frame.f_lasti
-            argument[1].__traceback__ = argument[2]  # Python 3.11 sets it only when the error is caught.
-        elif event == "return":
+        if event == "return":
             self._leave(frame, argument)
+        elif event == "exception":
+            error_class, error, traceback = argument
+            # These two only end an `await` or a loop.
+            if not issubclass(error_class, StopIteration | StopAsyncIteration):
+                self._error = error
+                self._raised_at = frame.f_lasti
+                error.__traceback__ = traceback  # Python 3.11 sets it only when the error is caught.
         return self
 
     def _leave(self, frame: FrameType, value: object) -> None:
-        """Python reports a return, a yield and an exception alike. The last instruction tells them apart."""
-        facts, instruction = self.span.facts, dis.opname[frame.f_code.co_code[frame.f_lasti]]
+        """Record that the frame returns, raises or yields. An `await` changes nothing.
+
+        Python reports all four as a return. The last instruction tells them apart.
+        """
+        instruction = dis.opname[frame.f_code.co_code[frame.f_lasti]]
         is_thrown_in = value is None and frame.f_lasti == self._raised_at
-        if instruction not in ("YIELD_VALUE", "RESUME") or is_thrown_in:
-            _CURRENT.set(self._outer)
-            error, self._error = None if instruction.startswith("RETURN") else self._error, None
-            if self.tracer.is_on:
-                self._end(value, error)
-                self.tracer.note_end(self.span, frame)
-        elif not facts["is_async"] or type(value).__name__ == "async_generator_wrapped_value":
-            _CURRENT.set(self._outer)
-            self._has_yielded = True
-            if (
-                self._is_result_needed
-                and not facts["is_async"]
-                and len(facts.get("result", ())) < _MOST_YIELDS
-            ):
-                facts["result"] = (*facts.get("result", ()), value_of(value))
+        is_suspended = instruction in ("YIELD_VALUE", "RESUME") and not is_thrown_in
+        if is_suspended:
+            self._suspend(value)
+            return
+        _CURRENT.set(self._outer)
+        has_returned = instruction.startswith("RETURN")
+        error = None if has_returned else self._error
+        self._error = None
+        if self.tracer.is_on:
+            self._end(value, error)
+            self.tracer.note_end(self.span, frame)
+
+    def _suspend(self, value: object) -> None:
+        """At a `yield`, make the outer span current, and add a plain generator's value to its result."""
+        facts = self.span.facts
+        is_await = facts["is_async"] and type(value).__name__ != "async_generator_wrapped_value"
+        if is_await:
+            return
+        _CURRENT.set(self._outer)
+        self._has_yielded = True
+        if facts["is_async"] or not self._is_result_needed:
+            return
+        yielded = facts.get("result", ())
+        if len(yielded) < _MOST_YIELDS:
+            facts["result"] = (*yielded, value_of(value))
 
     @property
     def _is_result_needed(self) -> bool:
+        """Whether the span may become a call, and Redis was used while it ran."""
+        if self._activity == self._first_activity:
+            return False
+        if self.span.role is not Role.CLIENT:
+            return True
+        # An operation is a call of its own only if no application code has made it.
         parent = self.span.parent
-        is_outermost = parent is None or parent.role is Role.TEST or self.span.role is not Role.CLIENT
-        return is_outermost and self._activity != self._first_activity
+        return parent is None or parent.role is Role.TEST
 
     def _end(self, value: object, error: BaseException | None) -> None:
-        tracer, span = self.tracer, self.span
-        span.ended, span.ended_s = next(tracer.ticks), real_time.monotonic()
+        """Record the end of the span, with the frame's return value or exception."""
+        span = self.span
+        span.ended = next(self.tracer.ticks)
+        span.ended_s = real_time.monotonic()
         span.facts["duration_s"] = span.ended_s - self._began_s
-        if span in tracer.running:
-            tracer.running.remove(span)
+        if span in self.tracer.running:
+            self.tracer.running.remove(span)
         if value is not None and self._is_result_needed:
+            # A framework may return the exception as a part of its result.
             span.facts["result"], error = frameworks.outcome_of(value)
-        if error is None:
-            if any(each.role is Role.CLIENT and each.call() is span for each, _ in tracer.errors):
-                tracer.on_swallowed()
-        elif span.role is not Role.TEST and not isinstance(error, GeneratorExit):
-            span.facts["error"] = Failure.of(error)
-            is_view = span.is_users and span.parent is not None and not span.parent.is_users
-            if (
-                tracer.notes_errors
-                and isinstance(error, Exception)
-                and (is_of_connection(error) if span.role is Role.CLIENT else is_view)
-            ):
-                tracer.errors.append((span, error))
+        if error is not None:
+            self._note_error(error)
+        elif self._has_met_connection_error():
+            self.tracer.on_swallowed()
+
+    def _has_met_connection_error(self) -> bool:
+        """Whether this span is a call in which an operation has raised a connection error."""
+        return any(
+            failed.role is Role.CLIENT and failed.call() is self.span for failed, _ in self.tracer.errors
+        )
+
+    def _note_error(self, error: BaseException) -> None:
+        """Record the span's exception. The tracer also gets it from a view, or if the connection broke."""
+        span = self.span
+        if span.role is Role.TEST or isinstance(error, GeneratorExit):
+            return
+        span.facts["error"] = Failure.of(error)
+        if not self.tracer.notes_errors or not isinstance(error, Exception):
+            return
+        if span.role is Role.CLIENT:
+            if is_of_connection(error):
+                self.tracer.errors.append((span, error))
+        elif span.is_view:
+            self.tracer.errors.append((span, error))
