@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Sequence
-from itertools import takewhile
 from types import FrameType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -59,7 +58,10 @@ class Caller(NamedTuple):
     @property
     def called(self) -> str:
         """The function of the application that the test has called."""
-        return self.path[0][1] if self.path else ""
+        if not self.path:
+            return ""
+        _, function = self.path[0]
+        return function
 
 
 UNKNOWN: Final = Caller()
@@ -74,7 +76,9 @@ def is_application(session: Session) -> bool:
 
 def is_our_name(name: bytes | None) -> bool:
     """Whether a sentinel or one of our tools gives its connection this name."""
-    return bool(name and (name == TOOL_NAME or _is_sentinel_name(name)))
+    if not name:
+        return False
+    return name == TOOL_NAME or _is_sentinel_name(name) is not None
 
 
 def caller_of(address: str) -> Caller:
@@ -83,71 +87,134 @@ def caller_of(address: str) -> Caller:
 
 
 def caller_among(stacks: Iterable[Stack]) -> Caller:
-    """The caller on which these stacks agree."""
+    """The caller on whose call site these stacks agree; `UNKNOWN` if they have none, or several."""
     callers = [caller for caller in map(_caller_in, stacks) if caller.source]
-    return callers[0] if len({each.source for each in callers}) == 1 else UNKNOWN
+    call_sites = {caller.source for caller in callers}
+    if len(call_sites) != 1:
+        return UNKNOWN
+    return callers[0]
 
 
 def _caller_in(stack: Stack) -> Caller:
-    frames, with_wrappers = _own_frames(_outside_wrappers(stack)), _own_frames(stack)
+    """Describe the code in one stack that has called the Redis client."""
+    with_wrappers = _calling_frames(stack)
+    frames = _calling_frames(_outside_wrappers(stack))
     if not frames or _is_test(frames[0]):  # A test that calls a wrapper itself is a test of the wrapper.
         frames = with_wrappers
     if not frames:
         return UNKNOWN
-    users = [frame for frame in frames if PROJECT.file_of(frame).is_users]
-    source = users[0] if users and not _is_test(users[0]) else frames[0]
-    wrappers = [each for each in with_wrappers[: -len(frames)] if _kind_of(each) == _kind_of(source)]
-    origin = next(filter(_is_test, users), (users or frames)[-1])
+    project_frames = [frame for frame in frames if PROJECT.file_of(frame).is_users]
+    source = _call_site_among(frames, project_frames)
+    wrapper_frames = with_wrappers[: -len(frames)]
+    package_frames = frames[: frames.index(source)]
     test, _, phase = os.environ.get("PYTEST_CURRENT_TEST", " (call)").rpartition(" ")
-    is_set_up = phase != "(call)" or any(
-        _is_in_tests(each) and _is_set_up(each.f_code.co_name) for each in users
-    )
+    is_set_up = phase != "(call)" or any(map(_is_set_up_method, project_frames))
+    settings = _settings_in(stack)
     return Caller(
-        PROJECT.line_of(users[0]) if users else "",
-        PROJECT.line_of(source),
-        PROJECT.function_of(source),
-        PROJECT.line_of(origin) if _is_in_tests(origin) else PROJECT.function_of(origin),
-        _is_test(source) or is_set_up,
-        test,
-        _is_in_tests(source),
-        tuple(map(Place.of, _path_to(source, frames))),
-        tuple(map(Place.of, reversed(frames[: frames.index(source)]))),
-        PROJECT.function_of(wrappers[0]) if wrappers else "",
-        *_settings_in(stack),
+        line=PROJECT.line_of(project_frames[0]) if project_frames else "",
+        source=PROJECT.line_of(source),
+        function=PROJECT.function_of(source),
+        origin=_origin_among(project_frames if project_frames else frames),
+        is_own=_is_test(source) or is_set_up,
+        test=test,
+        is_of_suite=_is_in_tests(source),
+        path=tuple(map(Place.of, _path_to(source, frames))),
+        in_packages=tuple(map(Place.of, reversed(package_frames))),
+        wrapper=_wrapper_among(wrapper_frames, source),
+        client=settings.client,
+        timeout_s=settings.timeout_s,
+        has_keepalive=settings.has_keepalive,
     )
+
+
+def _call_site_among(frames: Stack, project_frames: Stack) -> FrameType:
+    """The innermost frame of the project, or of an installed package if the test calls that directly."""
+    if project_frames and not _is_test(project_frames[0]):
+        return project_frames[0]
+    return frames[0]
+
+
+def _origin_among(frames: Stack) -> str:
+    """Where a call begins: a line of the test suite, or else the outermost function of these frames."""
+    test_frames = (frame for frame in frames if PROJECT.file_of(frame).is_users and _is_test(frame))
+    origin = next(test_frames, frames[-1])
+    if _is_in_tests(origin):
+        return PROJECT.line_of(origin)
+    return PROJECT.function_of(origin)
+
+
+def _wrapper_among(wrapper_frames: Stack, source: FrameType) -> str:
+    """The innermost wrapping function that is the same kind of code as the call site; empty if none is."""
+    for frame in wrapper_frames:
+        if _kind_of(frame) == _kind_of(source):
+            return PROJECT.function_of(frame)
+    return ""
 
 
 def _path_to(source: FrameType, frames: Stack) -> Stack:
-    outer = takewhile(lambda frame: not _is_test(frame), frames[frames.index(source) + 1 :])
-    return [source, *(frame for frame in outer if _kind_of(frame) == _kind_of(source))][::-1]
+    """The frames below the test that are the same kind of code as `source`, from the outermost down to it."""
+    path = [source]
+    outer_frames = frames[frames.index(source) + 1 :]
+    for frame in outer_frames:
+        if _is_test(frame):
+            break
+        if _kind_of(frame) == _kind_of(source):
+            path.append(frame)
+    path.reverse()
+    return path
 
 
 def _kind_of(frame: FrameType) -> tuple[Role, bool]:
-    return PROJECT.file_of(frame)[1:]
+    """The role of a frame's file, and whether that file is the project's own."""
+    file = PROJECT.file_of(frame)
+    return file.role, file.is_users
 
 
-def _own_frames(stack: Stack) -> Stack:
+def _calling_frames(stack: Stack) -> Stack:
+    """The frames of tests, their helpers and the application."""
     return [frame for frame in stack if Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT]
 
 
 def _outside_wrappers(stack: Stack) -> Stack:
     """The frames outside of any code that wraps all commands, such as a subclass's `execute_command`."""
-    begin, inner = 0, ""
-    for at, frame in enumerate(stack):
-        name = frame.f_code.co_name
+    first_outside = 0
+    client_function = ""
+    for position, frame in enumerate(stack):
+        function = frame.f_code.co_name
         if PROJECT.file_of(frame).role is Role.CLIENT:
-            begin, inner = at if ".commands" in frame.f_globals["__name__"] else begin, name
-        elif name.lstrip("_") == inner == "execute_command":
-            begin = at + 1
-    return stack[begin:]
+            client_function = function
+            # Any code that a command method such as `get` calls only passes the command on.
+            if ".commands" in frame.f_globals["__name__"]:
+                first_outside = position
+        elif client_function == "execute_command" and function.lstrip("_") == "execute_command":
+            first_outside = position + 1
+    return stack[first_outside:]
 
 
-def _settings_in(stack: Stack) -> tuple[str, float | None, bool]:
+class _ConnectionSettings(NamedTuple):
+    """The fields of `Caller` that describe the client's connection."""
+
+    client: str = ""
+    timeout_s: float | None = None
+    has_keepalive: bool = False
+
+
+def _settings_in(stack: Stack) -> _ConnectionSettings:
+    """The settings of the innermost connection that has redis-py's attributes; the defaults if none has."""
     for connection, _ in connections_in(stack):
         if hasattr(connection, "socket_connect_timeout"):
-            kind, has_keepalive = type(connection), bool(getattr(connection, "socket_keepalive", False))
-            return f"{kind.__module__}.{kind.__name__}", connection.socket_timeout, has_keepalive
-    return "", None, False
+            connection_class = type(connection)
+            return _ConnectionSettings(
+                client=f"{connection_class.__module__}.{connection_class.__name__}",
+                timeout_s=connection.socket_timeout,
+                has_keepalive=bool(getattr(connection, "socket_keepalive", False)),
+            )
+    return _ConnectionSettings()
+
+
+def _is_set_up_method(frame: FrameType) -> bool:
+    """Whether a frame runs a function of the suite such as `setUp` or `teardown_method`."""
+    return _is_in_tests(frame) and _is_set_up(frame.f_code.co_name) is not None
 
 
 def _is_test(frame: FrameType) -> bool:
@@ -160,4 +227,7 @@ def _is_in_tests(frame: FrameType) -> bool:
 
 def line_of(places: Iterable[tuple[FrameType, int]]) -> str:
     """The first of these frames and line numbers that belongs to no library; empty if there is none."""
-    return next((PROJECT.line_of(*place) for place in places if PROJECT.file_of(place[0]).is_users), "")
+    for frame, line_number in places:
+        if PROJECT.file_of(frame).is_users:
+            return PROJECT.line_of(frame, line_number)
+    return ""

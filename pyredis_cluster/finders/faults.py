@@ -30,6 +30,8 @@ class Trait(Flag):
     """It stops a node or changes its role, replication or slots, and so clashes with a test's own faults."""
     ANY_TIME = auto()
     """It can happen at each `When`."""
+    PREPARED = auto()
+    """It is prepared at an earlier request, which its points name as `since`."""
     CUTS = auto()
     """The client's connection no longer works afterwards."""
     UNANSWERED = auto()
@@ -130,7 +132,7 @@ class Fault(Enum):
     )
     STALE_READ = Description(
         text="{} is answered by a replica that is behind",
-        traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES,
+        traits=Trait.DEFAULT | Trait.OPT_IN | Trait.OF_NODES | Trait.PREPARED,
         advice="Read your own writes from the primary.",
         need=Need("a client that reads its writes from a replica"),
     )

@@ -8,7 +8,9 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.faults import Fault, Trait, When
 
 _POINT: Final = re.compile(
-    r"(\w+):([\w.@-]+):([1-9]\d*)(?::([\w.-]+):([1-9]\d*)|:(after|waiting))?", re.ASCII
+    r"(?P<fault>\w+):(?P<command>[\w.@-]+):(?P<occurrence>[1-9]\d*)"
+    r"(?::(?P<since_command>[\w.-]+):(?P<since_occurrence>[1-9]\d*)|:(?P<when>after|waiting))?",
+    re.ASCII,
 )
 
 
@@ -41,26 +43,47 @@ class Point(NamedTuple):
 
     def with_exact_name(self) -> Point:
         """The same point, with a name that hits the same request even if the order of requests varies."""
-        return self._replace(at=self.exact or self.at, exact=None)
+        if self.exact is None:
+            return self
+        return self._replace(at=self.exact, exact=None)
 
     def __str__(self) -> str:
-        when = self.when is not When.BEFORE and self.when.name.lower()
-        return ":".join(map(str, filter(None, [self.fault.name.lower(), self.at, self.since, when])))
+        parts = [self.fault.name.lower(), str(self.at)]
+        if self.since is not None:
+            parts.append(str(self.since))
+        if self.when is not When.BEFORE:
+            parts.append(self.when.name.lower())
+        return ":".join(parts)
 
 
 def parse_point(text: str) -> Point:
     """Parse a point as reports print it, such as `lost_reply:incr:2`. Raises ValueError."""
-    found = _POINT.fullmatch(text.lower())
-    fault = Fault.__members__.get(found[1].upper()) if found else None
-    if (
-        found is None
-        or fault is None
-        or (bool(found[4]) != (fault is Fault.STALE_READ) and fault is not Fault.CONCURRENT_CALL)
-        or (found[6] and not fault.has(Trait.ANY_TIME))
-    ):
-        raise ValueError(f"{text!r} is not an injection point from a report, such as lost_reply:incr:2")
-    since = Moment(found[4], int(found[5])) if found[4] else None
-    return Point(fault, Moment(found[2], int(found[3])), since, When[(found[6] or "before").upper()])
+    complaint = f"{text!r} is not an injection point from a report, such as lost_reply:incr:2"
+    parts = _POINT.fullmatch(text.lower())
+    if parts is None:
+        raise ValueError(complaint)
+    fault = Fault.__members__.get(parts["fault"].upper())
+    if fault is None:
+        raise ValueError(complaint)
+    point = Point(fault, Moment(parts["command"], int(parts["occurrence"])))
+    if parts["since_command"]:
+        point = point._replace(since=Moment(parts["since_command"], int(parts["since_occurrence"])))
+    if parts["when"]:
+        point = point._replace(when=When[parts["when"].upper()])
+    if not _suits_its_fault(point):
+        raise ValueError(complaint)
+    return point
+
+
+def _suits_its_fault(point: Point) -> bool:
+    """Whether the point's fault allows its `when` and its `since`."""
+    if point.when is not When.BEFORE and not point.fault.has(Trait.ANY_TIME):
+        return False
+    if point.fault is Fault.CONCURRENT_CALL:  # Without `since`, the call overlaps with itself.
+        return True
+    if point.fault.has(Trait.PREPARED):
+        return point.since is not None
+    return point.since is None
 
 
 class Obstacle(NamedTuple):

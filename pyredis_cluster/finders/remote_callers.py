@@ -25,13 +25,15 @@ class RemoteCallers:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._listener.setblocking(False)
         self._peers: list[socket.socket] = []
-        self.variables = {VARIABLE: str(self._listener.getsockname()[1])}
+        _, port = self._listener.getsockname()
+        self.variables = {VARIABLE: str(port)}
 
     def caller_of(self, address: str) -> Caller:
         """Ask each process. This blocks the servers, so that the sender stays where it is."""
         with contextlib.suppress(BlockingIOError):
-            while True:
-                self._peers.append(self._listener.accept()[0])
+            while True:  # Accept all processes that have connected since the last question.
+                peer, _ = self._listener.accept()
+                self._peers.append(peer)
         for peer in self._peers.copy():
             try:
                 peer.settimeout(_TIMEOUT_S)
@@ -48,8 +50,8 @@ class RemoteCallers:
 
     def close(self) -> None:
         """Close all sockets."""
-        for each in (self._listener, *self._peers):
-            each.close()
+        for sock in (self._listener, *self._peers):
+            sock.close()
 
 
 def answer_questions(port: int) -> None:

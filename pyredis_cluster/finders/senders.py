@@ -33,47 +33,74 @@ _UNIX_PORT: Final = "0"
 
 def senders_of(address: str) -> list[Stack]:
     """The stacks that may be waiting for a reply to the client at `address`. Usually there is one."""
-    port = address.rpartition(":")[2]
+    _, _, port = address.rpartition(":")
     # With a direct connection, the sender is this very thread. The frames that keep these lists must be in
     # none of them: that cycle would keep the user's client and its socket until a garbage collection.
-    here = frames_from(sys._getframe(2))
-    if port == _port_in(here) and _has_caller(here):
-        return [here]
-    threads = [here, *_other_threads()]
-    tasks = (_stack_of(task) for loop in _loops_in(threads) for task in asyncio.all_tasks(loop))
+    this_thread = frames_from(sys._getframe(2))
+    if port == _port_in(this_thread) and _has_caller(this_thread):
+        return [this_thread]
+    threads = [this_thread, *_other_threads()]
+    is_unique_port = port != _UNIX_PORT
     clients = []
-    for stack in filter(lambda each: any(map(_is_of_client, each)), chain(threads, tasks)):
-        clients.append((stack, used := _port_in(stack)))
-        if used == port != _UNIX_PORT and _has_caller(stack):
+    for stack in chain(threads, _task_stacks(_loops_in(threads))):
+        if not any(map(_is_of_client, stack)):
+            continue
+        used_port = _port_in(stack)
+        if used_port == port and is_unique_port and _has_caller(stack):
             return [stack]
-    senders = [stack for stack, used in clients if used == port]
-    senders = senders or [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
+        clients.append((stack, used_port))
+    return _likely_senders(clients, port)
+
+
+def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
+    """The possible senders if no stack is certain. `clients` has each stack in a client, with its port."""
+    senders = [stack for stack, used_port in clients if used_port == port]
+    if not senders:
+        senders = [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
     if not senders or any(map(_has_caller, senders)):
         return senders
     # A library may send in a task of its own, for which the user's task waits without holding a connection.
-    waiting = (stack for stack, used in clients if not (used or any(map(_is_finalizer, stack))))
-    return [senders[0] + stack for stack in waiting] or senders
+    without_connection = [stack for stack, used_port in clients if not used_port]
+    waiting = [stack for stack in without_connection if not any(map(_is_finalizer, stack))]
+    if not waiting:
+        return senders
+    library_task = senders[0]
+    return [library_task + stack for stack in waiting]
 
 
 def connections_in(stack: Stack) -> Iterator[tuple[Any, Any]]:
     """Yield each connection object that a client library uses in these frames, with its socket or stream."""
     for frame in filter(_is_of_client, stack):
-        for owner in filter(lambda each: each is not None, map(frame.f_locals.get, ("self", "conn"))):
-            for name in _HOLDERS:
-                # Leave out `__getattr__`, which in a client may stand for any command.
-                with contextlib.suppress(AttributeError):
-                    holder = object.__getattribute__(owner, name)
-                    if _is_socket(holder) or hasattr(holder, "get_extra_info"):
-                        yield owner, holder
+        variables = frame.f_locals
+        for name in ("self", "conn"):
+            owner = variables.get(name)
+            if owner is None:
+                continue
+            for holder in _sockets_of(owner):
+                yield owner, holder
+
+
+def _sockets_of(owner: object) -> Iterator[Any]:
+    """Yield the sockets, streams and transports in the attributes of a client library's object."""
+    for name in _HOLDERS:
+        try:
+            # Leave out `__getattr__`, which in a client may stand for any command.
+            holder = object.__getattribute__(owner, name)
+        except AttributeError:
+            continue
+        if _is_socket(holder) or hasattr(holder, "get_extra_info"):
+            yield holder
 
 
 def frames_from(frame: FrameType | None) -> Stack:
-    """The stack of a running frame."""
+    """The stack of a running frame, up to the event loop if it runs in one."""
     stack: Stack = []
-    # The frames outside an event loop only run that loop, and are not the callers of its tasks.
     while frame is not None:
         stack.append(frame)
-        frame = None if frame.f_code.co_name in _LOOP_METHODS and _self_of(frame) else frame.f_back
+        # The frames outside an event loop only run that loop, and are not the callers of its tasks.
+        if frame.f_code.co_name in _LOOP_METHODS and _loop_or_runner_of(frame):
+            break
+        frame = frame.f_back
     return stack
 
 
@@ -83,7 +110,8 @@ def _port_in(stack: Stack) -> str:
         with contextlib.suppress(OSError):  # The connection is closed.
             name = holder.getsockname() if _is_socket(holder) else holder.get_extra_info("sockname")
             if isinstance(name, tuple):
-                return str(name[1])
+                _host, port, *_ = name
+                return str(port)
             if name is not None:
                 return _UNIX_PORT
     return ""
@@ -99,33 +127,52 @@ def _other_threads() -> list[Stack]:
     return list(map(frames_from, frames))
 
 
-def _stack_of(task: asyncio.Task[Any]) -> Stack:
-    stack = _frames_of(task)
-    return stack + stack_awaiting(task) if stack and _is_of_client(stack[-1]) else stack
+def _task_stacks(loops: set[asyncio.AbstractEventLoop]) -> Iterator[Stack]:
+    """Yield the stack of each task. One that begins in a client is extended by the stack that awaits it."""
+    for loop in loops:
+        for task in asyncio.all_tasks(loop):
+            stack = _frames_of(task)
+            if stack and _is_of_client(stack[-1]):
+                stack += stack_awaiting(task)
+            yield stack
 
 
 def stack_awaiting(task: asyncio.Task[Any]) -> Stack:
     """The stack that has passed a task's coroutine to `gather` or `wait_for`; empty if there is none."""
     for other in asyncio.all_tasks(task.get_loop()):
-        stack, awaited = _frames_of(other), getattr(other, "_fut_waiter", None)
-        is_timed = stack and stack[0].f_code.co_name == "wait_for" and stack[0].f_locals.get("fut") is task
-        if is_timed or task in getattr(awaited, "_children", [awaited]):
+        stack = _frames_of(other)
+        future = getattr(other, "_fut_waiter", None)
+        awaited = getattr(future, "_children", [future])  # The future of `gather` has children.
+        if _is_in_wait_for(stack, task) or task in awaited:
             return stack
     return []
 
 
+def _is_in_wait_for(stack: Stack, task: asyncio.Task[Any]) -> bool:
+    """Whether a stack is suspended in `asyncio.wait_for(task)`."""
+    if not stack:
+        return False
+    innermost = stack[0]
+    return innermost.f_code.co_name == "wait_for" and innermost.f_locals.get("fut") is task
+
+
 def _frames_of(task: asyncio.Task[Any]) -> Stack:
+    """The stack of a suspended task, found by following the chain of objects that its coroutine awaits."""
     stack: Stack = []
     awaited: Any = task.get_coro()
     while awaited is not None:
         if hasattr(awaited, "cr_frame"):
-            frame, awaited = awaited.cr_frame, awaited.cr_await
+            frame = awaited.cr_frame
+            awaited = awaited.cr_await
         elif (generator := _generator_behind(awaited)) is not None:
-            frame, awaited = generator.ag_frame, generator.ag_await
+            frame = generator.ag_frame
+            awaited = generator.ag_await
         else:
             break
-        stack += filter(None, [frame])
-    return stack[::-1]
+        if frame is not None:  # A coroutine that has ended has no frame.
+            stack.append(frame)
+    stack.reverse()
+    return stack
 
 
 def _generator_behind(awaited: object) -> Any:
@@ -137,26 +184,35 @@ def _generator_behind(awaited: object) -> Any:
 
 
 def _loops_in(threads: list[Stack]) -> set[asyncio.AbstractEventLoop]:
-    found = [_self_of(frame) for stack in threads for frame in stack[-1:]]
+    """The event loops that these threads run."""
+    candidates = [_loop_or_runner_of(stack[-1]) for stack in threads if stack]
     if "uvloop" in sys.modules:
-        found += [each for stack in threads for frame in stack for each in _near_compiled_loop(frame)]
-    loops = [vars(each).get("_loop") if isinstance(each, asyncio.Runner) else each for each in found]
-    return {each for each in loops if isinstance(each, asyncio.AbstractEventLoop)}
+        for frame in chain.from_iterable(threads):
+            candidates += _near_compiled_loop(frame)
+    loops = set()
+    for candidate in candidates:
+        if isinstance(candidate, asyncio.Runner):
+            candidate = vars(candidate).get("_loop")
+        if isinstance(candidate, asyncio.AbstractEventLoop):
+            loops.add(candidate)
+    return loops
 
 
 def _near_compiled_loop(frame: FrameType) -> list[object]:
     """The loops and runners of a frame that may run uvloop, whose own methods have no frames."""
     if _RUNNING_METHODS.isdisjoint(frame.f_code.co_names):
         return []
-    names = dict(frame.f_locals)
-    values = [*names.values(), *getattr(names.get("self"), "__dict__", {}).values()]
-    return [each for each in values if issubclass(type(each), asyncio.AbstractEventLoop | asyncio.Runner)]
+    variables = dict(frame.f_locals)
+    attributes = getattr(variables.get("self"), "__dict__", {})
+    values = [*variables.values(), *attributes.values()]
+    return [value for value in values if issubclass(type(value), asyncio.AbstractEventLoop | asyncio.Runner)]
 
 
-def _self_of(frame: FrameType) -> object:
-    """The object whose method runs in a frame of asyncio that runs a loop; None for any other frame."""
-    runs_loop = frame.f_code.co_name in _LOOP_METHODS and package_of(frame) == "asyncio"
-    return frame.f_locals.get("self") if runs_loop else None
+def _loop_or_runner_of(frame: FrameType) -> object:
+    """The `self` of a method of asyncio that runs an event loop; None for any other frame."""
+    if frame.f_code.co_name in _LOOP_METHODS and package_of(frame) == "asyncio":
+        return frame.f_locals.get("self")
+    return None
 
 
 def _is_of_client(frame: FrameType) -> bool:
@@ -164,6 +220,7 @@ def _is_of_client(frame: FrameType) -> bool:
 
 
 def _has_caller(stack: Stack) -> bool:
+    """Whether a stack has a frame of a test, a helper or the application."""
     return any(Role.MACHINERY < PROJECT.file_of(frame).role < Role.CLIENT for frame in stack)
 
 

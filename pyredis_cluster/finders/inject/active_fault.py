@@ -32,7 +32,7 @@ class FaultSettings(NamedTuple):
 
     outage_s: float
     is_follow_up: bool
-    """Whether the run repeats a point in a milder form, to narrow down the cause of a failure."""
+    """Whether the run repeats a point in a milder form, to rule out a harmless cause of a failure."""
 
 
 class ActiveFault:

@@ -6,7 +6,16 @@ import contextlib
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked, scripts_of
-from pyredis_cluster.deployment.data.undo_log import Copies, Kept, Location, View, copy_of, loaded, shelve
+from pyredis_cluster.deployment.data.undo_log import (
+    Copies,
+    Copy,
+    Kept,
+    Location,
+    View,
+    copy_of,
+    loaded,
+    shelve,
+)
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
@@ -31,10 +40,11 @@ class Checkpoint:
         """The restored keys that expire. The views have them with later expiry times."""
         self._scripts = {source for node in self._primaries() for source in scripts_of(node.server)}
         if states:
-            states[0].update_time()
-            self._time_ms = states[0].keyspace.now_ms
-            self._functions = list(states[0].function_libraries)
-            self._of_modules = states[0].modules.restoring_requests()
+            state = states[0]  # Any primary stands for all: its time, functions and indexes are kept.
+            state.update_time()
+            self._time_ms = state.keyspace.now_ms
+            self._functions = list(state.function_libraries)
+            self._of_modules = state.modules.restoring_requests()
 
     def _primaries(self) -> list[LocalNode]:
         running = self.deployment.running
@@ -53,7 +63,7 @@ class Checkpoint:
             server.state.update_time()
             self._restore_definitions(server)
         originals = self._originals(self.changed())
-        if all(any(_owns(server, key) for server in servers) for _, key in originals):
+        if all(_has_owner_among(servers, key) for _, key in originals):
             self._views = []  # They are needed only for keys whose primary is down.
         self.write(originals, is_original=True)
         if not self._views:
@@ -71,45 +81,54 @@ class Checkpoint:
         """The keys that may differ from the checkpoint."""
         locations = set(self._timed).union(*(view.changed() for view in self._views))
         present = {node.server.state.keyspace for node in self._primaries()}
-        for keyspace in present ^ {view.keyspace for view in self._views}:
+        watched = {view.keyspace for view in self._views}
+        # After a failover or a restart, any key of the old or the new primary may differ.
+        for keyspace in present.symmetric_difference(watched):
             locations.update((db.index, key) for db in keyspace.databases for key in db.values)
         return locations
 
     def differences(self) -> Copies:
-        """Copy the keys whose values differ from the checkpoint."""
+        """Copy the keys whose values differ from the checkpoint. A deleted key has None."""
         originals = self._originals(self.changed())
         present = Checkpoint(self.deployment)._originals(set(originals))
-        contents = {location: copy and copy.content for location, copy in originals.items()}
-        return {at: copy for at, copy in present.items() if (copy and copy.content) != contents[at]}
+        differences: Copies = {}
+        for location, copy in present.items():
+            if _content_of(copy) != _content_of(originals[location]):
+                differences[location] = copy
+        return differences
 
     def _originals(self, locations: set[Location]) -> Copies:
-        originals: Copies = dict.fromkeys(ordered := sorted(locations))
+        """These keys as they were at the checkpoint, sorted. A key that was missing or expired has None."""
+        ordered = sorted(locations)
+        originals: Copies = dict.fromkeys(ordered)
         for view in self._views:
             for location, copy in view.existing(ordered):
                 if copy.expires_ms is None or copy.expires_ms >= self._time_ms:
                     originals[location] = copy
+        # A restore has moved the expiry times in the views, so `_timed` takes precedence.
         return {location: loaded(self._timed.get(location, copy)) for location, copy in originals.items()}
 
     def write(self, copies: Copies, *, is_original: bool = False) -> None:
         """Write keys to their owners. With `is_original`, the time since the checkpoint is added to TTLs."""
-        for server in (node.server for node in self._primaries()):
-            keyspace, requests, selected = server.state.keyspace, [], 0
-            delay_ms = keyspace.now_ms - self._time_ms if is_original else 0
-            for (number, key), copy in copies.items():
-                db = keyspace.databases[number]
-                if copy is None or not _owns(server, key):
-                    request = [b"DEL", key] if key in db.values else None
-                else:
-                    request = (
-                        copy.request(key, delay_ms) if copy.is_timed or copy != copy_of(db, key) else None
-                    )
-                if request is not None:
-                    requests += [request] if number == selected else [[b"SELECT", b"%d" % number], request]
-                    selected = number
+        for node in self._primaries():
+            server = node.server
+            delay_ms = server.state.keyspace.now_ms - self._time_ms if is_original else 0
+            requests = []
+            selected_db = 0
+            for location, copy in copies.items():
+                request = _restoring_request(server, location, copy, delay_ms)
+                if request is None:
+                    continue
+                db_number, _ = location
+                if db_number != selected_db:
+                    requests.append([b"SELECT", b"%d" % db_number])
+                    selected_db = db_number
+                requests.append(request)
             if requests:
                 apply_unchecked(server, requests)
 
     def _restore_definitions(self, server: Server) -> None:
+        """Restore the function libraries, and the modules' definitions such as search indexes, if changed."""
         if server.state.modules.restoring_requests() != self._of_modules:
             apply_unchecked(server, [[b"FLUSHALL", b"SYNC"], *self._of_modules])
         if list(server.state.function_libraries) != self._functions:
@@ -123,7 +142,29 @@ class Checkpoint:
                 node.run("SCRIPT", "LOAD", source)
 
 
+def _restoring_request(
+    server: Server, location: Location, copy: Copy | None, delay_ms: int
+) -> list[bytes] | None:
+    """The request that makes a key equal to its copy, or deletes a stray key; None if none is needed."""
+    db_number, key = location
+    db = server.state.keyspace.databases[db_number]
+    if copy is None or not _owns(server, key):
+        return [b"DEL", key] if key in db.values else None
+    if copy.is_timed or copy != copy_of(db, key):
+        return copy.request(key, delay_ms)
+    return None
+
+
+def _content_of(copy: Copy | None) -> object:
+    return None if copy is None else copy.content
+
+
+def _has_owner_among(servers: list[Server], key: bytes) -> bool:
+    return any(_owns(server, key) for server in servers)
+
+
 def _owns(server: Server, key: bytes) -> bool:
+    """Whether a primary serves the slot of a key. Outside a cluster, it serves all keys."""
     if server.cluster is None:
         return True
     state = server.cluster.core.state

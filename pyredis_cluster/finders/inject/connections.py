@@ -42,7 +42,9 @@ def cork(session: Session) -> None:
     its next request first, and a fault between two requests would become one in the middle of the second.
     """
     connection = faulty_connection_of(session.connection)
-    sock = connection.get_extra_info("socket") if connection is not None else None
+    if connection is None:
+        return
+    sock = connection.get_extra_info("socket")
     if sock is not None and hasattr(socket, "TCP_CORK"):
         with contextlib.suppress(OSError):  # It is closed, or is no TCP socket.
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
@@ -54,13 +56,17 @@ def vanished(node: LocalNode) -> Iterator[None]:
     server = node.server
     NodeFaults(server).black_hole()
     sessions = filter(is_application, server.state.sessions.values())
-    connections = [found for each in sessions if (found := faulty_connection_of(each.connection))]
+    connections = [faulty_connection_of(session.connection) for session in sessions]
     with contextlib.ExitStack() as silent:
         for connection in connections:
+            if connection is None:
+                continue
+            # Take the connection from the server, so that it is closed only at the end of the context.
             connection.change_owner(lambda lost: None)
             silent.callback(connection.update, [])
             silent.callback(connection.abort)
         node.kill()
+        # Without a listener, new connections would be refused at once.
         port = server.network.on(CLIENT).listen(node.host, node.port, _BACKLOG, asyncio.Protocol, _ignore)
         drop_packets(port.listener, True)
         silent.callback(server.drop_connections, CLIENT)

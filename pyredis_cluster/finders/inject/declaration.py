@@ -33,7 +33,7 @@ class Declaration(ABC):
 
     @staticmethod
     def prepared_at(sent: Sent, history: History) -> Moment | None:
-        """The earlier request at which the fault must be prepared, if any. It becomes `Point.since`."""
+        """For a fault with the trait `PREPARED`, the earlier request that becomes `Point.since`."""
         return None
 
     def __init__(self, point: Point, driver: FaultDriver) -> None:

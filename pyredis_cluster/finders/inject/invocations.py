@@ -26,11 +26,19 @@ _DECORATOR_FUNCTIONS: Final = frozenset(
 
 def invocation_of(frame: FrameType) -> partial[Any]:
     """The function of a frame that has not run yet, with its arguments."""
-    code, (names, star, stars, values) = frame.f_code, inspect.getargvalues(frame)
+    code = frame.f_code
+    parameters = inspect.getargvalues(frame)
+    values = parameters.locals
+    positional = [values[name] for name in parameters.args[: code.co_argcount]]
+    if parameters.varargs:
+        positional.extend(values[parameters.varargs])
+    keywords = {name: values[name] for name in parameters.args[code.co_argcount :]}
+    if parameters.keywords:
+        keywords.update(values[parameters.keywords])
+    # A variable of the enclosing function that is not assigned yet gets an empty cell.
     cells = tuple(CellType(values[name]) if name in values else CellType() for name in code.co_freevars)
-    by_position = [values[name] for name in names[: code.co_argcount]] + [*(values[star] if star else ())]
-    by_name = {name: values[name] for name in names[code.co_argcount :]} | (values[stars] if stars else {})
-    return partial(FunctionType(code, frame.f_globals, closure=cells), *by_position, **by_name)
+    function = FunctionType(code, frame.f_globals, closure=cells)
+    return partial(function, *positional, **keywords)
 
 
 def arguments_of(invocation: partial[Any]) -> list[object]:
@@ -48,7 +56,7 @@ def is_decorator(frame: FrameType) -> bool:
 
 def decorated_code(frame: FrameType) -> CodeType | None:
     """The code that a frame for which `is_decorator` holds will run, within any further such decorators."""
-    function = inspect.unwrap(frame.f_locals["func"], stop=lambda each: not _is_decorator_function(each))
+    function = inspect.unwrap(frame.f_locals["func"], stop=lambda inner: not _is_decorator_function(inner))
     return getattr(function, "__code__", None)
 
 
@@ -58,16 +66,23 @@ def _is_decorator_function(function: object) -> bool:
 
 def with_own_clients(invocation: partial[Any], *, blocks_loop: bool) -> partial[Any]:
     """The same call with a copy of each test client, so that it shares no cookies with other calls."""
-    arguments = [frameworks.own_copy(each, blocks_loop=blocks_loop) for each in invocation.args]
+    arguments = [frameworks.own_copy(argument, blocks_loop=blocks_loop) for argument in invocation.args]
     return partial(invocation.func, *arguments, **invocation.keywords)
 
 
 def shared_state(one: partial[Any], other: partial[Any]) -> dict[str, Value]:
-    """The plain attributes of the object whose methods both calls are, if there is one."""
-    if not (one.args and other.args and one.args[0] is other.args[0]) or is_of_client(one.args[0]):
+    """If both calls are methods of one object of the application, its attributes that have simple values."""
+    if not one.args or not other.args:
         return {}
-    values = {name: value_of(each, 0) for name, each in attributes_of(one.args[0]).copy().items()}
-    return {name: value for name, value in values.items() if not isinstance(value, Composite)}
+    instance = one.args[0]
+    if instance is not other.args[0] or is_of_client(instance):
+        return {}
+    state: dict[str, Value] = {}
+    for name, attribute in attributes_of(instance).copy().items():
+        value = value_of(attribute, depth=0)
+        if not isinstance(value, Composite):
+            state[name] = value
+    return state
 
 
 def rewinder_of(invocations: Iterable[partial[Any]], packages: Collection[str]) -> Callable[[], None]:
@@ -76,16 +91,21 @@ def rewinder_of(invocations: Iterable[partial[Any]], packages: Collection[str]) 
     Only the application's own objects are rewound: those of the project, and of the `packages` under test.
     The state of another library's object may stand for something that cannot be rewound, like a transaction.
     """
-    arguments = [value for each in invocations for value in arguments_of(each)]
-    attributes = [attributes_of(each) for each in arguments if _is_of_application(each, packages)]
-    values = [*arguments, *attributes, *(value for each in attributes for value in each.values())]
-    containers: list[Any] = [each for each in values if type(each) in _CONTAINERS]
-    copies = [(each, each.copy()) for each in containers]
+    arguments = [argument for invocation in invocations for argument in arguments_of(invocation)]
+    own_objects = [argument for argument in arguments if _is_of_application(argument, packages)]
+    attribute_dicts = [attributes_of(instance) for instance in own_objects]
+    values: list[Any] = [*arguments, *attribute_dicts]
+    for attributes in attribute_dicts:
+        values.extend(attributes.values())
+    copies = [(value, value.copy()) for value in values if type(value) in _CONTAINERS]
 
     def rewind() -> None:
         for container, content in copies:
             container.clear()
-            (container.extend if type(container) is list else container.update)(content)
+            if type(container) is list:
+                container.extend(content)
+            else:
+                container.update(content)
 
     return rewind
 
@@ -95,12 +115,11 @@ def thread_settings() -> Callable[[], None]:
 
     Other values, such as connections, belong to their thread.
     """
-    settings = [
-        (local, name, value)
-        for local in _thread_locals()
-        for name, value in vars(local).items()
-        if callable(value) or type(value) in (bool, int, float, str, bytes)
-    ]
+    settings = []
+    for local in _thread_locals():
+        for name, value in vars(local).items():
+            if callable(value) or type(value) in (bool, int, float, str, bytes):
+                settings.append((local, name, value))
 
     def apply() -> None:
         for local, name, value in settings:
@@ -110,25 +129,35 @@ def thread_settings() -> Callable[[], None]:
 
 
 def _thread_locals() -> Iterator[threading.local]:
+    """Yield the `threading.local` objects among the globals of the project's modules."""
     for module in filter(is_users_module, list(sys.modules.values())):
         yield from [value for value in vars(module).values() if issubclass(type(value), threading.local)]
 
 
 def is_users_module(module: object) -> bool:
     """Whether this is a module of the project, and not an installed one."""
-    path = vars(module).get("__file__") if type(module) is ModuleType else None
+    if type(module) is not ModuleType:
+        return False
+    path = vars(module).get("__file__")
     return isinstance(path, str) and PROJECT.is_users_file(path)
 
 
 def _is_of_application(value: object, packages: Collection[str]) -> bool:
-    for kind in type(value).__mro__:
-        package = kind.__module__.partition(".")[0]
-        is_known = package in _STATELESS_BASES or package in packages
-        if not (is_known or is_users_module(sys.modules.get(kind.__module__))):
+    """Whether all classes of an object that keep state come from the project or the `packages` under test."""
+    for base in type(value).__mro__:
+        package = _package_of(base)
+        if package in _STATELESS_BASES or package in packages:
+            continue
+        if not is_users_module(sys.modules.get(base.__module__)):
             return False
     return not is_of_client(value)
 
 
 def is_of_client(value: object) -> bool:
     """Whether an object belongs to a Redis client library."""
-    return any(str(kind.__module__).partition(".")[0] in CLIENT_LIBRARIES for kind in type(value).__mro__)
+    return any(_package_of(base) in CLIENT_LIBRARIES for base in type(value).__mro__)
+
+
+def _package_of(cls: type) -> str:
+    package, _, _ = str(cls.__module__).partition(".")
+    return package

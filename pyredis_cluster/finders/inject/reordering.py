@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,7 +27,10 @@ _AGAIN: Final = b"%d" % (2**31 - 1)
 def can_reorder(entry: Entry, argv: Request) -> bool:
     """Whether the reply to a request has no order, or the request begins a scan."""
     name = entry.command.name
-    return name in _UNORDERED or (name in _SCANS and argv[_SCANS[name]] == b"0")
+    if name in _SCANS:
+        cursor = argv[_SCANS[name]]
+        return cursor == b"0"
+    return name in _UNORDERED
 
 
 @contextlib.contextmanager
@@ -39,14 +42,17 @@ def reordering(table: CommandTable, keys: Sequence[bytes], *, repeats: bool) -> 
     """
 
     def handle(entry: Entry, handler: Handler, call: Call, argv: Request) -> Reply:
-        if [argv[at] for at in key_positions(entry, argv)] != list(keys):
+        request_keys = [argv[position] for position in key_positions(entry, argv)]
+        if request_keys != list(keys):
             return handler(call, argv)
-        if (name := entry.command.name) in _SCANS:
-            return _scan(
-                partial(handler, call), argv, _SCANS[name], _width(name, argv), _AGAIN if repeats else b"0"
-            )
+        name = entry.command.name
+        if name in _SCANS:
+            return _reordered_page(name, argv, partial(handler, call), repeats=repeats)
         reply: Any = handler(call, argv)
-        return dict(reversed(list(reply.items()))) if name == "hgetall" else type(reply)(reversed(reply))
+        if name == "hgetall":
+            return dict(reversed(list(reply.items())))
+        reversed_reply: Reply = type(reply)(reversed(reply))  # The type tells a set from an array in RESP3.
+        return reversed_reply
 
     entries = [table.named(name.encode()) for name in (*_UNORDERED, *_SCANS)]
     handlers = {entry: entry.handler for entry in entries if entry is not None}
@@ -65,19 +71,33 @@ def _width(name: str, argv: Request) -> int:
     return 2 if name in ("hscan", "zscan") and not is_bare else 1
 
 
-def _scan(scan: Any, argv: Request, at: int, width: int, last: bytes) -> Reply:
-    """An empty page, then the true pages, each reversed, and with the cursor `_AGAIN` a duplicate."""
+def _reordered_page(name: str, argv: Request, scan: Callable[[Request], Any], *, repeats: bool) -> Reply:
+    """Answer one request of a scan, whose true handler is `scan`.
 
-    def page(cursor: bytes) -> tuple[bytes, list[Reply]]:
-        following, words = scan([*argv[:at], cursor, *argv[at + 1 :]])
-        return following, list(words)
+    The client gets an empty page, then each true page reversed, and with `repeats` the first element again.
+    """
+    cursor_position = _SCANS[name]
+    width = _width(name, argv)
 
-    following, words = page(b"0" if argv[at] in (_FIRST, _AGAIN) else argv[at])
-    if argv[at] == b"0":
-        return [following if following == b"0" and not words else _FIRST, []]
-    if argv[at] == _AGAIN:
-        while not words and following != b"0":
-            following, words = page(following)
+    def true_page(cursor: bytes) -> tuple[bytes, list[Reply]]:
+        request = list(argv)
+        request[cursor_position] = cursor
+        next_cursor, words = scan(request)
+        return next_cursor, list(words)
+
+    cursor = argv[cursor_position]
+    next_cursor, words = true_page(b"0" if cursor in (_FIRST, _AGAIN) else cursor)
+    if cursor == b"0":
+        if next_cursor == b"0" and not words:  # There is nothing to scan.
+            return [b"0", []]
+        return [_FIRST, []]
+    if cursor == _AGAIN:
+        while not words and next_cursor != b"0":
+            next_cursor, words = true_page(next_cursor)
         return [b"0", words[:width]]
-    elements = [words[first : first + width] for first in range(0, len(words), width)]
-    return [last if following == b"0" else following, [word for each in elements[::-1] for word in each]]
+    if next_cursor == b"0" and repeats:
+        next_cursor = _AGAIN
+    reversed_words: list[Reply] = []
+    for start in reversed(range(0, len(words), width)):
+        reversed_words += words[start : start + width]
+    return [next_cursor, reversed_words]

@@ -12,7 +12,8 @@ class Restart:
     """
 
     def __init__(self, node: LocalNode) -> None:
-        self._node, self._old = node, node.server
+        self._node = node
+        self._old = node.server
         self._primary = self._old.replication_roles.primary
         kill_keeping_data(node)
 
@@ -21,13 +22,18 @@ class Restart:
         if self._node.is_up:
             return
         await self._node.start()
-        old, new = self._old, self._node.server
+        old = self._old
+        new = self._node.server
         if old.config.is_sentinel:
             return
         for name, value in old.config.values.items():
             if name != "replicaof" and new.config.value(name) != value:
                 new.config.put(name, value)
-        if (users := old.state.users.describe()) != new.state.users.describe():
+        users = old.state.users.describe()
+        if users != new.state.users.describe():
             new.state.users.load_file(b"".join(b"user %b\n" % line for line in users), "")
         if new.cluster is None and self._primary != new.replication_roles.primary:
-            self._node.run("REPLICAOF", *self._primary or ("NO", "ONE"))
+            if self._primary is None:
+                self._node.run("REPLICAOF", "NO", "ONE")
+            else:
+                self._node.run("REPLICAOF", *self._primary)

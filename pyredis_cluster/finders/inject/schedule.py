@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from pyredis_cluster.finders.callers import Caller
+from pyredis_cluster.finders.command_sets import SCRIPT_CALLS
 from pyredis_cluster.finders.faults import When
 from pyredis_cluster.finders.inject.patience import Patience
 from pyredis_cluster.finders.record.runs import Effect, Sent
@@ -50,8 +51,11 @@ class Schedule:
         *,
         is_serial: bool,
     ) -> None:
-        self._plan, self._now_s, self._is_serial = plan, now_s, is_serial
-        self.timeout_s, self.stall_s = timeout_s, _STALL_S
+        self._plan = plan
+        self._now_s = now_s
+        self._is_serial = is_serial
+        self.timeout_s = timeout_s
+        self.stall_s = _STALL_S
         self.patience = Patience()
         self.changed = threading.Condition()
         self.turns: list[Turn] = []
@@ -65,7 +69,10 @@ class Schedule:
         self.ended: set[int] = set()
         self._waiting: dict[int, Caller | None] = dict.fromkeys(range(count))
         """The call site of each call that waits for a turn; None if it has not started."""
-        self._turned_s = self._progress_s = now_s()
+        self._turned_s = now_s()
+        """When the latest turn began."""
+        self._progress_s = self._turned_s
+        """When a call last ended, or took a turn without polling."""
 
     def take_turn(self, actor: int, caller: Caller | None) -> bool:
         """Whether a call may now start, or send from `caller`. If not, ask again later. Raises Abandoned."""
@@ -82,7 +89,7 @@ class Schedule:
         if actor not in self._waiting:
             self._waiting[actor] = caller
             self.changed.notify_all()
-        ready = [each for each in sorted(self._waiting) if not self._is_polling(each)]
+        ready = [other for other in sorted(self._waiting) if not self._is_polling(other)]
         if self._next_among(ready) != actor:
             return False
         if len(self.turns) == self.stop_at:
@@ -91,7 +98,7 @@ class Schedule:
         del self._waiting[actor]
         self.turns.append(Turn(actor, ready, caller))
         self._turned_s = self._now_s()
-        if actor in ready:
+        if actor in ready:  # Polling is no progress.
             self._progress_s = self._turned_s
         return True
 
@@ -108,34 +115,51 @@ class Schedule:
         return self.patience.is_over(self._now_s() - self._progress_s, self.timeout_s)
 
     def _next_among(self, ready: list[int]) -> int | None:
+        """The call that gets the next turn; None while the call of the last turn is still working."""
         last = self.turns[-1] if self.turns else None
         if last is not None and last.actor not in self.ended:
             if self._is_serial:
                 return last.actor
-            is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in last.requests)
-            if last.actor not in self._waiting and not is_blocked:
+            if self._is_working(last):
                 if not self.patience.is_over(self._now_s() - self._turned_s, self.stall_s):
                     return None
                 self.has_stalled = True
-        current = [last.actor] if last is not None else []
-        wanted = [each for each in (*self._plan[len(self.turns) :][:1], *current, *ready) if each in ready]
-        return wanted[0] if wanted else next(iter(self._waiting))  # Calls that poll take turns.
+        turn_number = len(self.turns)
+        if turn_number < len(self._plan) and self._plan[turn_number] in ready:
+            return self._plan[turn_number]
+        if last is not None and last.actor in ready:
+            return last.actor
+        if ready:
+            return ready[0]
+        return next(iter(self._waiting))  # All calls poll, so the one that has waited longest goes on.
+
+    def _is_working(self, turn: Turn) -> bool:
+        """Whether the call of a turn waits neither for its next turn nor in a command such as BLPOP."""
+        is_blocked = any(sent.keys and sent.ending is When.WAITING for sent in turn.requests)
+        return turn.actor not in self._waiting and not is_blocked
 
     def _is_polling(self, actor: int) -> bool:
+        """Whether a call waits at a call site from which it has repeated a request since the last write."""
         caller = self._waiting[actor]
+        if caller is None:
+            return False
         repeats: Counter[object] = Counter()
         for turn in reversed(self.turns):
             # A blocked pop changes nothing until another request writes.
             if any(sent.has_written and sent.ending is not When.WAITING for sent in turn.requests):
                 break
-            if turn.actor == actor and turn.caller and caller and turn.caller.path == caller.path:
-                repeats[question := tuple(map(_question_of, turn.requests))] += 1
+            is_same_site = turn.caller is not None and turn.caller.path == caller.path
+            if turn.actor == actor and is_same_site:
+                question = tuple(map(_question_of, turn.requests))
+                repeats[question] += 1
                 if repeats[question] == _POLLS:
                     return True
         return False
 
 
 def _question_of(sent: Sent) -> object:
-    """What the attempts of a polling call have in common. Each may offer a lock a new token."""
-    is_plain_read = sent.effect is Effect.READ and not sent.command.startswith(("eval", "fcall"))
-    return sent.digest if is_plain_read else (sent.command, *sent.keys)
+    """A value that is equal for the repeated requests of a polling call."""
+    if sent.effect is Effect.READ and sent.command not in SCRIPT_CALLS:
+        return sent.digest
+    # Each attempt to take a lock may have a new token, so the other arguments do not count.
+    return (sent.command, *sent.keys)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders import frameworks
-from pyredis_cluster.finders.callers import UNKNOWN, Caller, caller_among, is_application
+from pyredis_cluster.finders.callers import Caller, caller_among, is_application
 from pyredis_cluster.finders.frameworks.base import ThreadSetUp
 from pyredis_cluster.finders.inject.schedule import Abandoned, Schedule
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
@@ -44,7 +44,9 @@ class Actor:
     """One call under a schedule, and the `Gate` for its requests."""
 
     def __init__(self, number: int, function: Callable[[], Any], schedule: Schedule) -> None:
-        self._number, self._function, self._schedule = number, function, schedule
+        self._number = number
+        self._function = function
+        self._schedule = schedule
         self.value: Any = None
         self.error: BaseException | None = None
         self.blocked_loop: asyncio.AbstractEventLoop | None = None
@@ -54,13 +56,14 @@ class Actor:
     def wait(self, *, has_begun: bool = True) -> None:
         """Block until it is this call's turn. Raises Abandoned."""
         caller = _caller() if has_begun else None
-        self.blocked_loop = self.blocked_loop or asyncio._get_running_loop()
+        if self.blocked_loop is None:
+            self.blocked_loop = asyncio._get_running_loop()
         with self._schedule.changed:
             while not self._schedule.take_turn(self._number, caller):
                 self._schedule.changed.wait(_POLL_S)
 
     async def wait_in_task(self, *, has_begun: bool = True) -> None:
-        """The same in a task."""
+        """Suspend the task until it is this call's turn. Raises Abandoned."""
         caller = _caller() if has_begun else None
         while True:
             with self._schedule.changed:
@@ -82,11 +85,14 @@ class Actor:
 
     @contextlib.contextmanager
     def _acting(self) -> Iterator[None]:
+        """A context for the call: it gates the requests, keeps the result or error, and reports the end."""
         token = GATE.set(self)
         try:
             yield
         except (Abandoned, BaseExceptionGroup, Exception) as error:
-            self.error, self._outcome = error, None if self._schedule.is_abandoned else (None, error)
+            self.error = error
+            if not self._schedule.is_abandoned:  # An abandoned call has no outcome of its own.
+                self._outcome = (None, error)
         else:
             self._outcome = frameworks.outcome_of(self.value)
         finally:
@@ -96,26 +102,38 @@ class Actor:
 
     def record(self, requests: Sequence[Sent]) -> Call:
         """The record of the call, given the requests of all calls. Each turn is one operation."""
-        turns = [turn for turn in self._schedule.turns if turn.actor == self._number]
-        operations = tuple(Call(tuple(requests[sent.number - 1] for sent in turn.requests)) for turn in turns)
-        own = tuple(sent for each in operations for sent in each.requests)
+        operations = []
+        own_requests: list[Sent] = []
+        for turn in self._schedule.turns:
+            if turn.actor == self._number:
+                # The turn's own copies may lack replies and key states that were added later.
+                completed = tuple(requests[sent.number - 1] for sent in turn.requests)
+                operations.append(Call(completed))
+                own_requests += completed
         if self._outcome is None:
-            return Call(own, operations, ended=math.inf)
+            return Call(tuple(own_requests), tuple(operations), ended=math.inf)
         result, error = self._outcome
-        return Call(own, operations, result, None if error is None else Failure.of(error))
+        failure = None if error is None else Failure.of(error)
+        return Call(tuple(own_requests), tuple(operations), result=result, error=failure)
 
 
 def _caller() -> Caller:
-    """The call site within the scheduled call, which begins at a frame of an actor."""
+    """The call site of the request that is passing an actor's gate."""
+    caller = _caller_below_actor(frames_from(sys._getframe(2)))
+    if caller.source or not asyncio._get_running_loop():
+        return caller
+    task = asyncio.current_task()
+    if task is None:
+        return caller
+    # With `gather` or `wait_for`, the call site is in the task that awaits this one.
+    return _caller_below_actor(stack_awaiting(task))
 
-    def caller_in(stack: Stack) -> Caller:
-        starts = (Actor.run.__code__, Actor.run_in_task.__code__)
-        return caller_among([list(takewhile(lambda frame: frame.f_code not in starts, stack))])
 
-    caller = caller_in(frames_from(sys._getframe(2)))
-    if not caller.source and asyncio._get_running_loop() and (task := asyncio.current_task()):
-        return caller_in(stack_awaiting(task))
-    return caller
+def _caller_below_actor(stack: Stack) -> Caller:
+    """The caller in the part of a stack that belongs to the scheduled call."""
+    actor_methods = (Actor.run.__code__, Actor.run_in_task.__code__)
+    frames_of_call = list(takewhile(lambda frame: frame.f_code not in actor_methods, stack))
+    return caller_among([frames_of_call])
 
 
 class Play(NamedTuple):
@@ -125,6 +143,14 @@ class Play(NamedTuple):
     schedule: Schedule
     actors: list[Actor]
     is_stuck: bool
+
+
+class _Playing(NamedTuple):
+    """The run in progress. It is one object, so that other threads never see the parts of two runs."""
+
+    schedule: Schedule
+    actors: list[Actor]
+    recorder: Recorder
 
 
 class Stage:
@@ -142,13 +168,15 @@ class Stage:
         is_async: bool,
         usual: Sequence[Call] = (),
     ) -> None:
-        self._calls, self._timeout_s, self._is_async = calls, timeout_s, is_async
+        self._calls = calls
+        self._timeout_s = timeout_s
+        self._is_async = is_async
         self._usual_s = max((call.duration_s for call in usual), default=0)
         """The duration of the slower call in the normal run, or of a call in the slowest serial run."""
-        self._main = max(range(len(usual)), key=lambda at: len(usual[at].requests), default=0)
+        self._main = max(range(len(usual)), key=lambda number: len(usual[number].requests), default=0)
         """The blocking call that runs in the caller's thread. The longest may be a worker with signals."""
         self.reset: Callable[[], object] = lambda: None
-        self._playing: tuple[Schedule, list[Actor], Recorder] | None = None
+        self._playing: _Playing | None = None
 
     @contextlib.asynccontextmanager
     async def played(
@@ -156,42 +184,53 @@ class Stage:
     ) -> AsyncIterator[Play]:
         """Make all calls. Their effects last while the context does. Raises NotReachedError.
 
-        For blocking calls, this never suspends.
+        For blocking calls, this never suspends. See `Schedule` for the arguments.
         """
         self.reset()
         began_s = real_time.monotonic()
-        timeout_s = self._timeout_s + 2 * self._usual_s
-        schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
-        schedule.stop_at, schedule.stall_s = stop_at, schedule.stall_s + 2 * self._usual_s
-        actors = [Actor(number, each, schedule) for number, each in enumerate(self._calls)]
+        schedule = self._new_schedule(plan, is_serial=is_serial, stop_at=stop_at)
+        actors = [Actor(number, function, schedule) for number, function in enumerate(self._calls)]
+        recorder = Recorder(is_detailed=True)
         with contextlib.ExitStack() as stack:
-            set_ups = [stack.enter_context(each.overlapping()) for each in frameworks.in_use()]
-            self._playing = schedule, actors, (recorder := Recorder(is_detailed=True))
+            set_ups = [stack.enter_context(framework.overlapping()) for framework in frameworks.in_use()]
+            self._playing = _Playing(schedule, actors, recorder)
             try:
-                has_ended = (
-                    await _in_tasks(actors, schedule)
-                    if self._is_async
-                    else _in_threads(actors, actors[self._main], schedule, set_ups)
-                )
+                if self._is_async:
+                    has_ended = await _in_tasks(actors, schedule)
+                else:
+                    has_ended = _in_threads(actors, actors[self._main], schedule, set_ups)
                 is_stuck = schedule.is_abandoned or not has_ended
             finally:
-                self._playing, schedule.is_abandoned = None, True
-            loops = [each.blocked_loop for each in actors if each.blocked_loop]
-            if schedule.has_stalled and len(set(loops)) < len(loops):
+                self._playing = None
+                schedule.is_abandoned = True  # A call that is still running ends at its next request.
+            if schedule.has_stalled and _block_the_same_loop(actors):
                 raise NotReachedError(_ONE_LOOP)
             if is_serial and not is_stuck:
-                self._usual_s = max(self._usual_s, (real_time.monotonic() - began_s) / len(actors))
+                mean_duration_s = (real_time.monotonic() - began_s) / len(actors)
+                self._usual_s = max(self._usual_s, mean_duration_s)
             recorder.finish()
             calls = tuple(actor.record(recorder.requests) for actor in actors)
             yield Play(Run(tuple(recorder.requests), calls), schedule, actors, is_stuck)
 
+    def _new_schedule(self, plan: Sequence[int], *, is_serial: bool, stop_at: int) -> Schedule:
+        """A schedule whose time limits allow for the usual duration of the calls."""
+        allowance_s = 2 * self._usual_s
+        timeout_s = self._timeout_s + allowance_s
+        schedule = Schedule(len(self._calls), plan, real_time.monotonic, timeout_s, is_serial=is_serial)
+        schedule.stop_at = stop_at
+        schedule.stall_s += allowance_s
+        return schedule
+
     @property
     def _running(self) -> Actor | None:
-        """Only one call runs at a time, so any thread or task without a gate is working for that one."""
-        if (playing := self._playing) is None or not playing[0].turns:
+        """The call that has the turn, if any. A thread or task without a gate is working for that call."""
+        playing = self._playing
+        if playing is None or not playing.schedule.turns:
             return None
-        schedule, actors, _ = playing
-        return None if (number := schedule.turns[-1].actor) in schedule.ended else actors[number]
+        number = playing.schedule.turns[-1].actor
+        if number in playing.schedule.ended:
+            return None
+        return playing.actors[number]
 
     def wait(self) -> None:
         """Block a thread that has not inherited the gate of its call."""
@@ -199,43 +238,61 @@ class Stage:
             actor.wait()
 
     async def wait_in_task(self) -> None:
-        """The same in a task."""
+        """Suspend a task that has not inherited the gate of its call."""
         if actor := self._running:
             await actor.wait_in_task()
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         """Execute a request, and add it to the latest turn."""
-        playing, arrival = self._playing, is_application(session) and Arrival.of(session, argv, proceed)
-        if not (playing and playing[0].turns and arrival):
+        playing = self._playing
+        arrival = Arrival.of(session, argv, proceed) if is_application(session) else None
+        if arrival is None or playing is None or not playing.schedule.turns:
             proceed(session, argv)
             return
-        schedule, _, recorder = playing
-        turn, number = schedule.turns[-1], recorder.add(arrival).number
-        recorder.update(number, caller=turn.caller or UNKNOWN)
+        turn = playing.schedule.turns[-1]
+        recorder = playing.recorder
+        number = recorder.add(arrival).number
+        caller = turn.caller
+        if caller is not None:
+            recorder.update(number, caller=caller)
         recorder.execute(arrival, number, is_exact=True)
         turn.requests.append(recorder.requests[-1])
+        if session.blocked is not None and session.blocked.places:
+            self._limit_blocking(session, playing)
+
+    def _limit_blocking(self, session: Session, playing: _Playing) -> None:
+        """Abandon the run and close the connection if its present request stays blocked for too long."""
+        schedule = playing.schedule
         blocked = session.blocked
         began_s = real_time.monotonic()
 
-        def abandon() -> None:
+        def abandon_if_overdue() -> None:
             if session.blocked is not blocked or self._playing is not playing or session.is_closing:
                 return
             if schedule.patience.is_over(real_time.monotonic() - began_s, schedule.timeout_s):
                 schedule.is_abandoned = True
                 session.close(after_flush=False)
             else:
-                real_time.call_later(asyncio.get_running_loop(), _POLL_S, abandon)
+                real_time.call_later(asyncio.get_running_loop(), _POLL_S, abandon_if_overdue)
 
-        if blocked is not None and blocked.places:
-            real_time.call_later(asyncio.get_running_loop(), schedule.timeout_s, abandon)
+        real_time.call_later(asyncio.get_running_loop(), schedule.timeout_s, abandon_if_overdue)
 
     def script_calls(self, caller: Session, script: Request, entry: Entry, argv: Request) -> None:
         """Note the keys of a script's command."""
-        if (playing := self._playing) and is_application(caller):
-            playing[2].note_keys(routed_keys(caller, entry, argv))
+        playing = self._playing
+        if playing is not None and is_application(caller):
+            playing.recorder.note_keys(routed_keys(caller, entry, argv))
+
+
+def _block_the_same_loop(actors: list[Actor]) -> bool:
+    """Whether two calls have used a blocking client in one event loop, so that they cannot overlap."""
+    loops = [actor.blocked_loop for actor in actors if actor.blocked_loop]
+    return len(set(loops)) < len(loops)
 
 
 def _in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: list[ThreadSetUp]) -> bool:
+    """Run `main` in this thread and each other call in a new one. Returns whether all have ended in time."""
+
     def run(actor: Actor) -> None:
         with contextlib.ExitStack() as stack:
             for set_up in set_ups:
@@ -243,9 +300,9 @@ def _in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: l
             actor.run()
 
     threads = [
-        threading.Thread(target=contextvars.copy_context().run, args=(run, each), daemon=True)
-        for each in actors
-        if each is not main
+        threading.Thread(target=contextvars.copy_context().run, args=(run, actor), daemon=True)
+        for actor in actors
+        if actor is not main
     ]
     for thread in threads:
         thread.start()
@@ -257,11 +314,17 @@ def _in_threads(actors: list[Actor], main: Actor, schedule: Schedule, set_ups: l
 
 
 async def _in_tasks(actors: list[Actor], schedule: Schedule) -> bool:
-    tasks = [asyncio.create_task(each.run_in_task()) for each in actors]
+    """Run each call in a task, and cancel overdue ones. Returns whether all have ended in time."""
+    tasks = [asyncio.create_task(actor.run_in_task()) for actor in actors]
     try:
-        while not (has_ended := all(task.done() for task in tasks)) and not schedule.is_overdue:
+        while not all(task.done() for task in tasks):
+            if schedule.is_overdue:
+                return False
             await real_time.sleep(_TASK_POLL_S)
-        return has_ended
+        return True
     finally:
-        schedule.is_abandoned |= any([task.cancel() for task in tasks])  # noqa: C419 - all are cancelled
+        for task in tasks:
+            was_running = task.cancel()
+            if was_running:
+                schedule.is_abandoned = True
         await asyncio.wait(tasks)

@@ -59,8 +59,11 @@ class Traffic:
 
     def holds(self, session: Session, argv: Request) -> bool:
         """Hold the request if traffic is stopped or its client is suspended. Returns whether it is held."""
-        passing = _TO_SENTINELS if session.server.config.is_sentinel else _OF_SERVERS
-        if (self._resumed is None and session is not self.suspended) or argv[0].lower() in passing:
+        is_stopped = self._resumed is not None
+        if not is_stopped and session is not self.suspended:
+            return False
+        never_held = _TO_SENTINELS if session.server.config.is_sentinel else _OF_SERVERS
+        if argv[0].lower() in never_held:
             return False
         self.hold(session, argv)
         return True
@@ -91,7 +94,8 @@ class Traffic:
 
     def resume(self) -> None:
         """Stop holding requests, and dispatch the held ones, except those of `suspended`."""
-        resumed, self._resumed = self._resumed, None
+        resumed = self._resumed
+        self._resumed = None
         if resumed is not None:
             self._earlier_stops_s = self.stopped_s()
             self._stopped_at_s = None

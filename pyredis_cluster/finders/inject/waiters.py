@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.declarations.command import BLOCKING
+from pyredis_cluster.finders.command_sets import PUBLISHES
 from pyredis_cluster.finders.record.runs import Listener
 from pyredis_cluster.server import real_time
 
@@ -39,42 +40,47 @@ class Waiter:
         return Listener(tuple(self.request), is_absent=bool(self.missing) or has_left_again)
 
     def _left_channels(self) -> list[bytes]:
+        """The channels to which the client has subscribed again, on a connection that has closed since."""
         return [name for name, session in list(self._subscribers.items()) if session.is_closing]
 
     def check_before(self, arrival: Arrival) -> None:
         """Before a message is published, notice that the client has subscribed again only for a moment."""
-        if arrival.entry.command.name.endswith("publish"):
+        if arrival.entry.command.name in PUBLISHES:
             self.missing.update(self._left_channels())
             self._has_missed_last_message = bool(self.missing)
 
     def is_undecided_at(self, arrival: Arrival) -> bool:
         """Whether a message comes so soon after the client's return that it may be about to leave again."""
-        if self.missing or not arrival.entry.command.name.endswith("publish"):
+        if self.missing or arrival.entry.command.name not in PUBLISHES:
             return False
         return real_time.monotonic() < self._settled_s
 
     def is_fed_by(self, arrival: Arrival) -> bool:
-        """Whether a request may bring something that the client would miss while it is away."""
+        """Whether a request may bring a message or element that the client would miss while it is away."""
         command = arrival.entry.command
-        is_push = (
-            arrival.may_write and not command.flags & BLOCKING and not self.missing.isdisjoint(arrival.keys)
-        )
-        return is_push or command.name.endswith("publish")
+        if command.name in PUBLISHES:
+            return True
+        if command.flags & BLOCKING:  # This may be the client itself, coming back.
+            return False
+        return arrival.may_write and not self.missing.isdisjoint(arrival.keys)
 
     def hear(self, arrival: Arrival) -> None:
-        """Note a request that has just run after the fault."""
-        out = arrival.session.out
-        if not (out and out[-1].startswith(b"-")):  # A refused request waits for nothing.
-            renewed = {*self.missing, *self._subscribers}.intersection(arrival.channels)
-            self._subscribers.update(dict.fromkeys(renewed, arrival.session))
-            if renewed:
+        """After a request has run, remove the keys or channels for which it waits from `missing`."""
+        replies = arrival.session.out
+        if replies and replies[-1].startswith(b"-"):  # A refused request waits for nothing.
+            return
+        for channel in arrival.channels:
+            if channel in self.missing or channel in self._subscribers:
+                self._subscribers[channel] = arrival.session
                 self._settled_s = real_time.monotonic() + _SETTLING_S
-            is_blocking = arrival.entry.command.flags & BLOCKING
-            self.missing.difference_update(arrival.keys if is_blocking else arrival.channels)
+        if arrival.entry.command.flags & BLOCKING:
+            self.missing.difference_update(arrival.keys)
+        else:
+            self.missing.difference_update(arrival.channels)
 
 
 def waiters_among(sessions: Iterable[Session]) -> list[Waiter]:
-    """Those of these clients that are blocked on keys, or have subscriptions."""
+    """A waiter for each client that is blocked on keys, and for each kind of subscription of a client."""
     waiters = []
     for session in sessions:
         if session.blocked is not None and session.blocked.places:
