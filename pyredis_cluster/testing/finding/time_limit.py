@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import signal
 import sys
@@ -86,6 +87,18 @@ def _signal_main_thread() -> None:
         signal.raise_signal(_SIGNAL)
 
 
+def _silence_current_task() -> None:
+    """Keep asyncio from logging "Task exception was never retrieved" for the task that gets our error."""
+
+    def retrieve_exception(task: asyncio.Task[object]) -> None:
+        if not task.cancelled():
+            task.exception()
+
+    with contextlib.suppress(RuntimeError):  # No event loop is running.
+        if current := asyncio.current_task():
+            current.add_done_callback(retrieve_exception)
+
+
 class _Alarm:
     """Raises `error` in the main thread after `limit_s`, repeatedly, until `is_over` is set."""
 
@@ -115,6 +128,7 @@ class _Alarm:
             return
         if self.signal_count > _PLAIN_SIGNALS:
             self._trace_user_frames(frame)
+        _silence_current_task()
         raise self._error(self._text)
 
     def _trace_user_frames(self, frame: FrameType | None) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import signal
 import sys
 import time
@@ -63,6 +64,20 @@ def test_a_run_is_ended(run, monkeypatch):
         run()
     assert sys.exception() is None
     assert (texts, sys.gettrace()) == (["the run has not ended within 0.05 s"], tracer)
+
+
+def test_an_interrupted_task_is_not_logged(caplog):
+    async def block():
+        for _ in range(1000):
+            time.sleep(0.01)  # noqa: ASYNC251
+
+    async def work():
+        await asyncio.wait([asyncio.create_task(block())])
+
+    with contextlib.suppress(TookTooLong), time_limit.ended_after(0.05, lambda text: None):
+        asyncio.run(work())
+    gc.collect()
+    assert "never retrieved" not in caplog.text
 
 
 @pytest.mark.parametrize(
