@@ -1,1 +1,1 @@
-"""Step 3: repeats a test with a fault on the servers, or with two of its calls overlapping."""
+"""Repeats a test with a fault on the servers, or with two of its calls overlapping."""

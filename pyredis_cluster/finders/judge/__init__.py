@@ -1,1 +1,1 @@
-"""Step 4: decides whether a run shows a bug. Everything here is a pure function of records."""
+"""Decides whether a run shows a bug. Everything here is a pure function of records."""

@@ -1,1 +1,1 @@
-"""Step 2: chooses which faults to try at which requests, and in what order."""
+"""Chooses which faults to try at which requests, and in what order."""

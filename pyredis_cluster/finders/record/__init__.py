@@ -1,1 +1,1 @@
-"""Step 1: records a run of a test, with its calls, requests, replies and key states."""
+"""Records a run of a test, with its calls, requests, replies and key states."""

@@ -1,1 +1,1 @@
-"""Step 5: groups the findings, and turns them into text and JSON."""
+"""Groups the findings, and turns them into text and JSON."""
