@@ -27,6 +27,7 @@ class RemoteCallers:
         self._peers: list[socket.socket] = []
         _, port = self._listener.getsockname()
         self.variables = {VARIABLE: str(port)}
+        """The environment variables with which a pytest process finds this listener."""
 
     def caller_of(self, address: str) -> Caller:
         """Ask each process. This blocks the servers, so that the sender stays where it is."""

@@ -87,6 +87,7 @@ class Search(Engine[MatchedRun]):
         self._request = request
         self._time = time
         self._traces = traces
+        # The single point of a replay is added by `complete_plan`.
         kinds = request.choice.kinds if request.only is None else ()
         steps = [step for test in tests for step in steps_of(test, kinds)]
         self.results = Results(
@@ -96,14 +97,16 @@ class Search(Engine[MatchedRun]):
             possible=sorted({step.point.fault.kind for step in steps}),
         )
         super().__init__(plan_of(steps, request.choice.seed), request.choice.budget, self.results)
-        self.results.matched_runs = self.reported_runs
+        self.results.matched_runs = self.reported_runs  # One list, which the engine fills.
         self._normal = {} if traces else {test: test.run for test in tests}
         """The normal run of each test, once it has been made."""
         self._settled: set[object] = set()
-        """The variants whose verdict another test would not change."""
+        """The `variant_of` each step whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
-        comments = survey(tests, request.caches, self.results)
-        self._describer = Describer(request.baseline, comments, fails_on_warnings=bool(request.strict_option))
+        ignore_comments = survey(tests, request.caches, self.results)
+        self._describer = Describer(
+            request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)
+        )
 
     async def complete_plan(self, execute: Execute) -> None:
         """Add the steps that concern calls, which need the normal runs. Await this before `work`."""
@@ -174,6 +177,7 @@ class Search(Engine[MatchedRun]):
             self.leave_out(step, _ONLY_WARNINGS)
 
     async def run(self, step: Step, execute: Execute) -> Run:
+        """Make or derive the run of a step. It does not count if the test controls a node that we killed."""
         if not step.needs_run:
             return derived_at(step.point, self._normal[step.test]).run
         run = await super().run(step, execute)

@@ -146,8 +146,8 @@ class Evidence:
         if call is self.call:
             return self.normal_call
         start = self.twin.number if self.twin is not None else 0
-        nearest_first = [*self.normal.requests[start:], *reversed(self.normal.requests[:start])]
-        for sent in nearest_first:
+        later_then_earlier = [*self.normal.requests[start:], *reversed(self.normal.requests[:start])]
+        for sent in later_then_earlier:
             candidate = self.normal.call_of(sent)
             if candidate is not None and candidate.place == call.place:
                 return candidate

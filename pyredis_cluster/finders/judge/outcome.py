@@ -11,7 +11,7 @@ from pyredis_cluster.finders.record.key_states import KeyState, States
 from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Run, Sent, keys_of
 from pyredis_cluster.finders.values import Composite, Response, Value
 
-_Order = Sequence[Run]
+_Repetitions = Sequence[Run]
 """The repeated runs of the two calls in one order."""
 
 
@@ -59,15 +59,15 @@ class Outcome:
     def _state_after(self, run: Run, key: bytes) -> KeyState | None:
         return run.writes.after.get(key, self._initial_states.get(key))
 
-    def _has_results_of(self, order: _Order) -> bool:
+    def _has_results_of(self, order: _Repetitions) -> bool:
         return is_like(_results_of(self._run), [_results_of(run) for run in order])
 
-    def _has_data_of(self, order: _Order) -> bool:
+    def _has_data_of(self, order: _Repetitions) -> bool:
         if not self._has_key_count_of(order):
             return False
         return all(self._has_value_of(order, key) for key in self._initial_states)
 
-    def _has_value_of(self, order: _Order, key: bytes) -> bool:
+    def _has_value_of(self, order: _Repetitions, key: bytes) -> bool:
         state = self.final_state(key)
         if state is None and self._is_refilled_cache(order[0], key):
             return True  # A cache may always lack an entry.
@@ -78,7 +78,7 @@ class Outcome:
         missed_keys = keys_of(sent for sent in run.requests if is_miss(sent))
         return key in missed_keys and self._caches.is_cache(key, self._state_after(run, key))
 
-    def _has_key_count_of(self, order: _Order) -> bool:
+    def _has_key_count_of(self, order: _Repetitions) -> bool:
         return is_like(self._random_key_count(self._run), [self._random_key_count(run) for run in order])
 
     def _random_key_count(self, run: Run) -> int:
@@ -86,11 +86,11 @@ class Outcome:
 
 
 def _initial_states(overlap: Overlap) -> States:
-    """The first state of each key that all runs of some order write. Other keys have random names."""
+    """The first state of each key that every repetition of a run writes. Others have random names."""
     states = {}
-    for order in (overlap.runs, *overlap.serial):
-        for key, state in order[0].writes.before.items():
-            if all(key in run.writes.before for run in order):
+    for repetitions in (overlap.runs, *overlap.serial):
+        for key, state in repetitions[0].writes.before.items():
+            if all(key in run.writes.before for run in repetitions):
                 states[key] = state
     return states
 

@@ -100,6 +100,7 @@ class SearchRuns:
         if not active.was_called and active.error is not None:
             run = _of_failed_setup(spec, active.error)
         elif runs:
+            # `_watching` has added the test's failure, but the fault has ended only since then.
             run = replace(runs[-1], injection=run.injection)
         if run.has_large_values or (run.failure is not None and run.failure.is_endless):
             del active

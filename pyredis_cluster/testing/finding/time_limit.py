@@ -32,11 +32,11 @@ class FixtureTookTooLongError(TookTooLong, Exception):
     """After any other BaseException, pytest would not tear down the remaining fixtures."""
 
 
-def _wait_for_limit(is_over: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
+def _wait_for_limit(has_run_ended: threading.Event, limit_s: float, excused_s: Callable[[], float]) -> None:
     """Wait until the run is over, or `limit_s` plus the excused time (at most twice that) has passed."""
     granted_s = 0.0
     wait_s = max(limit_s, _LEAST_S)
-    while wait_s >= _LEAST_S and not is_over.wait(min(wait_s, threading.TIMEOUT_MAX)):
+    while wait_s >= _LEAST_S and not has_run_ended.wait(min(wait_s, threading.TIMEOUT_MAX)):
         wait_s = min(excused_s(), 2 * limit_s) - granted_s
         granted_s += wait_s
 
@@ -67,7 +67,7 @@ def ended_after(
     try:
         yield
     finally:
-        alarm.is_over.set()
+        alarm.has_run_ended.set()
         watcher.join()
         signal.signal(_SIGNAL, previous_handler)
         if alarm.signal_count > _PLAIN_SIGNALS:
@@ -100,29 +100,29 @@ def _silence_current_task() -> None:
 
 
 class _Alarm:
-    """Raises `error` in the main thread after `limit_s`, repeatedly, until `is_over` is set."""
+    """Raises `error` in the main thread after `limit_s`, repeatedly, until `has_run_ended` is set."""
 
     def __init__(self, limit_s: float, error: type[TookTooLong]) -> None:
         self._limit_s = limit_s
         self._error = error
         self._text = f"the run has not ended within {limit_s:.3g} s"
         self._last_event = ""
-        self.is_over = threading.Event()
+        self.has_run_ended = threading.Event()
         self.signal_count = 0
 
     def watch(self, late: Callable[[str], object], excused_s: Callable[[], float]) -> None:
         """In another thread, wait for the limit, and then send signals. `late` is called after the first."""
-        _wait_for_limit(self.is_over, self._limit_s, excused_s)
-        while not self.is_over.is_set():
+        _wait_for_limit(self.has_run_ended, self._limit_s, excused_s)
+        while not self.has_run_ended.is_set():
             self.signal_count += 1
             _signal_main_thread()
             if self.signal_count == 1:
                 late(self._text)
-            self.is_over.wait(_AGAIN_S)
+            self.has_run_ended.wait(_AGAIN_S)
 
     def handle_signal(self, number: int, frame: FrameType | None) -> None:
         """Raise the error in the interrupted code, if the signal is ours and it is safe to raise there."""
-        if self.signal_count == 0 or self.is_over.is_set() or frame is None:
+        if self.signal_count == 0 or self.has_run_ended.is_set() or frame is None:
             return
         if str(frame.f_globals.get("__name__")).startswith(_PLUMBING):
             return
@@ -145,6 +145,6 @@ class _Alarm:
         follows_line = event == "line" and self._last_event == "line"
         is_in_except_clause = isinstance(sys.exception(), TookTooLong)
         self._last_event = event
-        if follows_line and not is_in_except_clause and not self.is_over.is_set():
+        if follows_line and not is_in_except_clause and not self.has_run_ended.is_set():
             raise self._error(self._text)
         return self._raise_after_except
