@@ -11,6 +11,7 @@ import pytest
 from pyredis_cluster.deployment.events.request_texts import counted
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.engine import RunSpec
+from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.from_options import choice_of, choice_overrides
 from pyredis_cluster.finders.options import FAULT_AT
 from pyredis_cluster.finders.plan.choice import Choice
@@ -89,7 +90,10 @@ class FaultHooks:
             choice, allowed = self._choice_of(marker)
         except ValueError as error:
             return self._run_with_wrong_marker(item, error)
-        first = self._runner.run(item, ActiveRun(self._options.get(FAULT_AT), limit_s=None, choice=choice))
+        replayed = self._options.get(FAULT_AT)
+        if replayed is not None and replayed.fault.has(Trait.OF_CALL):
+            replayed = None  # Only the search has this fault, and a marked test stays strict in a search.
+        first = self._runner.run(item, ActiveRun(replayed, limit_s=None, choice=choice))
         has_servers = not _POOL_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
         if marker is None and not (has_servers or first.run.requests):
             return first.reports

@@ -107,3 +107,10 @@ def test_the_replay_keeps_the_configuration(search):
         "pytest test_shop.py::test_it --redis-find-bugs -W error -p pyredis_cluster.testing.plugin"
         " -o redis_server_env=MY_URL --rootdir . --redis-fault-at=app_crash:expire:1"
     )
+
+
+def test_the_replay_of_a_crash_leaves_a_strict_test_alone(search):
+    suite = f"{WORK}\n@pytest.mark.redis_faults(budget=0)\ndef test_strict(plain): plain.expire('a', 1)"
+    report = search(suite, "--redis-fault-at=app_crash:expire:1", app=commented("ABOVE", ""))
+    assert report["rules"] == ["lost_ttl"]
+    report["result"].assert_outcomes(passed=2, errors=1)
