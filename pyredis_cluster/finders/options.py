@@ -425,6 +425,9 @@ class OptionValues:
             argument = arguments[option.key_in(front_end)]
             try:
                 self._given[option] = _values_of(option, argument, resolve_path)
+                # In pytest, an empty value overrides `addopts`. Under `run`, it would only turn a tool off.
+                if argument == "" and not self._given[option] and front_end is FrontEnd.RUN:
+                    raise ValueError("must not be empty")
             except ValueError as error:
                 raise ValueError(f"{self.name_of(option)}: {error}") from None
         self._check_combination()

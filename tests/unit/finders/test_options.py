@@ -20,7 +20,7 @@ PLUGIN = "-ppyredis_cluster.testing.plugin"
 ACCEPTED = [
     "--faults --fault-budget=0 --fault-seed=-1 --fault-outage=4000 --fault-timeout=100000",
     "--faults --fault-timeout=inf --fault-kinds=Lost-Reply,kill",
-    "--faults --fault-kinds= --fault-at= --baseline= --cluster-check-json=",
+    "--faults --fault-kinds=",
     "--find-bugs --fault-kinds=app_crash --fail-on=warning --cache-keys=a --cache-keys=b",
     "--fault-at=lost_reply:incr:1 --fail-on=error --cache-keys=a --baseline=known",
     "--fault-at=app_crash:incr:1",
@@ -80,6 +80,13 @@ def test_both_front_ends_refuse(configure_pytest, line):
         chosen_tool(parse_run(line).params)
     with pytest.raises(pytest.UsageError, match=for_pytest(REFUSED[line])):
         configure_pytest(line)
+
+
+@pytest.mark.parametrize("option", [options.FAULT_AT, options.BASELINE, options.CLUSTER_CHECK_JSON])
+def test_an_empty_value_overrides_addopts_but_never_turns_run_off(configure_pytest, option):
+    assert not option_values(configure_pytest(f"--{option.name}=")).is_set(option)
+    with pytest.raises(click.UsageError, match="must not be empty"):
+        chosen_tool(parse_run(f"--{option.name}=").params)
 
 
 @pytest.fixture(params=[True, False], ids=["replayed", "not replayed"])
