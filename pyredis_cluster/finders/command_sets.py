@@ -11,7 +11,7 @@ MOVES: Final = frozenset({"lmove", "blmove", "lmovem", "blmovem", "rpoplpush", "
 CONSUMING: Final = POPS | MOVES | {"xreadgroup"}
 """A worker takes a job with one of these."""
 PUSHES: Final = frozenset({"lpush", "rpush"})
-PRODUCING: Final = PUSHES | {"xadd"}
+PRODUCING: Final = PUSHES | {"rpoplpush", "brpoplpush", "xadd"}
 """These add a job to a queue."""
 WAITING: Final = frozenset({
     "blpop", "brpop", "blmpop", "blmove", "blmovem", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop",

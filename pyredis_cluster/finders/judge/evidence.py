@@ -98,12 +98,14 @@ class Evidence:
 
     @property
     def follows_client(self) -> bool:
-        """Whether the tracer can see how the test's Redis client sends requests and handles errors."""
-        for call in self.normal.calls:
-            for operation in call.operations or [call]:
-                if operation.place is not None and not operation.place.line.startswith(_COMPILED_CLIENTS):
-                    return True
-        return False
+        """Whether the tracer can see how the Redis client sends requests and handles errors.
+
+        That is the client of the call with the fault. If the call is unknown, all the test's clients count.
+        """
+        calls = [self.normal_call] if self.knows_calls else self.normal.calls
+        operations = [operation for call in calls for operation in call.operations or [call]]
+        functions = [operation.place.function for operation in operations if operation.place]
+        return bool(functions) and not any(name.startswith(_COMPILED_CLIENTS) for name in functions)
 
     @property
     def operation(self) -> Call | None:

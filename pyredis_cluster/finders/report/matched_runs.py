@@ -82,7 +82,9 @@ class Describer:
 
     def _standing_of(self, step: Step, evidence: Evidence, rule: Rule, match: Match) -> _Standing:
         lines = [place.line for place in (match.place, match.call_site, match.later_site) if place]
-        is_ignored = self._comments.ignore(rule.name, lines or [step.site])
+        is_ignored = any(
+            self._comments.ignore(name, lines or [step.site]) for name in (rule.name, rule.alias)
+        )
         is_listed = known.is_listed(self._baseline, step, evidence, rule, match)
         return _Standing(rule, match, is_ignored, is_listed)
 

@@ -114,3 +114,10 @@ def test_the_replay_of_a_crash_leaves_a_strict_test_alone(search):
     report = search(suite, "--redis-fault-at=app_crash:expire:1", app=commented("ABOVE", ""))
     assert report["rules"] == ["lost_ttl"]
     report["result"].assert_outcomes(passed=2, errors=1)
+
+
+def test_a_comment_may_name_the_rule_that_an_earlier_version_reported(search):
+    suite = "def test_it(plain): plain.set('a', 1); assert app.names(plain)"
+    app = "def names(r): return r.scan()[1]  # pyredis-cluster: ignore[wrong_result]"
+    report = search(suite, "--redis-fault-kinds=reordered", app=app)
+    assert (report["rules"], [each["rule"] for each in report["ignored"]]) == ([], ["dropped_cursor"])

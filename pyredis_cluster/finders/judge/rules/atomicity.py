@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyredis_cluster.finders.command_sets import (
-    LIST_POPS,
-    PUSHES,
-)
+from pyredis_cluster.finders.command_sets import LIST_POPS, PUSHES
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lost_data import Crash

@@ -9,9 +9,7 @@ from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, rule
 from pyredis_cluster.finders.project import Role
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import (
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Sent
 
 
 @rule(Level.DISMISSED, "an option allows the error")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.advice import advice_for
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
@@ -13,9 +14,10 @@ def wrong_result(evidence: Evidence) -> Match | None:
     """An assertion fails, or the application raises an error of its own."""
     if not evidence.ends_with(Verdict.WRONG_RESULT):
         return None
-    # The follow-up of a scan has no duplicate, and so shows the effect of the order alone.
-    clearest_run = evidence.follow_up or evidence.run
-    return Match(advice=advice_for(evidence), failure=clearest_run.failure)
+    if evidence.fault is Fault.REORDERED and evidence.follow_up is not None:
+        # The follow-up of a scan has no duplicate, and so shows the effect of the order alone.
+        return Match(advice=advice_for(evidence), failure=evidence.follow_up.failure)
+    return Match(advice=advice_for(evidence))
 
 
 @rule(Level.WARNING, "unexpected error", advice="Handle the error as the report suggests for its class.")

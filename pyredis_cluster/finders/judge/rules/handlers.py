@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from pyredis_cluster.finders.command_sets import (
-    PRODUCING,
-    PUBLISHES,
-)
+from pyredis_cluster.finders.command_sets import PRODUCING, PUBLISHES
 from pyredis_cluster.finders.faults import BROKEN, IDEMPOTENT, Trait
 from pyredis_cluster.finders.judge.advice import POPPED
 from pyredis_cluster.finders.judge.connection_errors import swallowed_errors
@@ -15,11 +12,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.lasting_writes import lasting_writes
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import (
-    Break,
-    Call,
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Break, Call, Sent
 
 
 @rule(

@@ -4,20 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyredis_cluster.finders.command_sets import (
-    PUBLISHES,
-)
+from pyredis_cluster.finders.command_sets import PUBLISHES
 from pyredis_cluster.finders.faults import Trait
 from pyredis_cluster.finders.judge.connection_errors import is_test_told
 from pyredis_cluster.finders.judge.evidence import Evidence, absent_in
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure, Verdict
-from pyredis_cluster.finders.record.runs import (
-    Break,
-    Run,
-    Sent,
-    keys_written_by,
-)
+from pyredis_cluster.finders.record.runs import Break, Run, Sent, keys_written_by
 from pyredis_cluster.protocol.glob import glob_match
 
 

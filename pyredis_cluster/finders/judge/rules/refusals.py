@@ -4,17 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.finders.command_sets import (
-    SCRIPT_LOADING,
-)
+from pyredis_cluster.finders.command_sets import SCRIPT_LOADING
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.project import Place
-from pyredis_cluster.finders.record.runs import (
-    Run,
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Run, Sent
 from pyredis_cluster.finders.values import ErrorReply
 
 _NOSCRIPT: Final = ErrorReply("NOSCRIPT")

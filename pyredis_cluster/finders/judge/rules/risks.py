@@ -6,21 +6,14 @@ from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
 
-from pyredis_cluster.finders.command_sets import (
-    EVALSHAS,
-    PUBLISHES,
-    SCANS,
-    SCRIPT_LOADING,
-)
+from pyredis_cluster.finders.command_sets import EVALSHAS, PUBLISHES, SCANS, SCRIPT_LOADING
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.comparison import leaves_of
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import FollowUp, Level, Match, rule
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.last_error import reads_like_break
-from pyredis_cluster.finders.record.runs import (
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Sent
 
 
 @rule(

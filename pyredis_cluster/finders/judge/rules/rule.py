@@ -95,6 +95,8 @@ class Rule:
     """Whether most projects get this warning, and it is rarely a bug. The report gives it one line."""
     formerly: tuple[str, ...] = ()
     """The rules under which the baselines of earlier versions may list its findings."""
+    alias: str = ""
+    """The rule that an ignore comment may name instead, because an earlier version reported that."""
     suits_any_client: bool = False
     """Whether it can prove a bug even if the search cannot follow the client, as with GLIDE or `run`."""
     follow_up: Callable[[Evidence], FollowUp | None] | None = None

@@ -7,9 +7,8 @@ from pyredis_cluster.finders.judge.comparison import leaves_of
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.failures import Verdict
-from pyredis_cluster.finders.record.runs import (
-    Sent,
-)
+from pyredis_cluster.finders.record.runs import Call, Sent
+from pyredis_cluster.finders.values import Composite, Response
 
 
 @rule(
@@ -18,24 +17,25 @@ from pyredis_cluster.finders.record.runs import (
     advice="Repeat the scan with each new cursor until that is 0, as scan_iter does. A page may be empty.",
     outcome="wrong_result",
     formerly=("wrong_result",),
+    alias="wrong_result",
     suits_any_client=True,
 )
 def dropped_cursor(evidence: Evidence) -> Match | None:
     """A call gets a cursor other than 0 from SCAN, HSCAN, SSCAN or ZSCAN, and neither uses nor returns it.
 
-    The test must notice the missing elements. It is a warning if the search does not know the call.
+    The test must notice the missing elements. It is a warning if the search does not know the call, or if the
+    result could hold the cursor in another form, as an HTTP response can.
     """
     if evidence.fault is not Fault.REORDERED or not evidence.ends_with(Verdict.WRONG_RESULT):
         return None
     cursor = _next_cursor(evidence.hit)
     if cursor is None:
         return None
-    if any(cursor in word for sent in evidence.later for word in sent.arguments):
-        return None  # The scan goes on, or its cursor is stored for a later batch.
-    if _may_return_cursor(evidence, cursor):
+    if _is_sent_later(evidence, cursor) or int(cursor) in leaves_of(evidence.call.result):
         return None
+    is_proven = evidence.knows_calls and not _may_hide_cursor(evidence.call, evidence.normal_call)
     template = "{} returned a cursor other than 0, but the scan was not continued"
-    return Match(template, (evidence.hit,), is_proven=evidence.knows_calls)
+    return Match(template, (evidence.hit,), is_proven=is_proven)
 
 
 def _next_cursor(sent: Sent) -> bytes | None:
@@ -46,7 +46,23 @@ def _next_cursor(sent: Sent) -> bytes | None:
     return None
 
 
-def _may_return_cursor(evidence: Evidence, cursor: bytes) -> bool:
-    """Whether the call's result has a new part that is long enough for the cursor, as a page token is."""
-    new_parts = set(leaves_of(evidence.call.result)) - set(leaves_of(evidence.normal_call.result))
-    return any(len(str(part)) >= len(cursor) for part in new_parts)
+def _is_sent_later(evidence: Evidence, cursor: bytes) -> bool:
+    """Whether the scan goes on, or its cursor is stored for a later batch."""
+    for sent in evidence.later[1:]:
+        if any(cursor in word for word in sent.arguments):
+            return True
+        if sent not in evidence.call.requests and _next_cursor(sent) == cursor:
+            return False  # The test has begun a scan of its own, and the cursor now belongs to that.
+    return False
+
+
+def _may_hide_cursor(call: Call, normal_call: Call) -> bool:
+    """Whether a call may have handed its cursor on in a way that the record does not show."""
+    if call.is_generator:
+        return True  # The test may have stopped iterating.
+    if isinstance(call.result, Response):
+        return True  # Headers are not recorded.
+    if isinstance(call.result, Composite) and call.result.kind not in ("dict", "set"):
+        return True  # Nor are the objects within an object.
+    new_parts = set(leaves_of(call.result)) - set(leaves_of(normal_call.result))
+    return any(isinstance(part, str) for part in new_parts)  # It may be an encoded page token.

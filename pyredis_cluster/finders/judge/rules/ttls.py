@@ -3,21 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import Final
 
-from pyredis_cluster.finders.command_sets import (
-    EXPIRES,
-)
+from pyredis_cluster.finders.command_sets import EXPIRES
 from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.record.runs import (
-    Effect,
-    Sent,
-    keys_of,
-    reads_in,
-)
+from pyredis_cluster.finders.record.runs import Effect, Sent, keys_of, reads_in, writes_to
 
 _RECREATED: Final = "after {}, {} is created again without a TTL"
 _NEAR: Final = 3
@@ -112,17 +106,22 @@ def _is_sure_gap(evidence: Evidence, write: Sent, expire: Sent) -> bool:
 def removed_ttl(evidence: Evidence) -> Match | None:
     """A command such as SET overwrites a key that had a TTL before the call, so the key never expires.
 
-    It is an error if the project's own code reads the key and then updates it. Otherwise it is a warning,
-    because the caller may have asked for a value without a TTL. It is not reported if the test reads the TTL
-    afterwards.
+    It is an error if the project's own code reads the key and then updates it, and the test does not read the
+    TTL afterwards. Otherwise it is a warning, because the caller may have asked for a value without a TTL.
     """
     if evidence.fault is not Fault.NO_FAULT:
         return None
-    checked_keys = keys_of(sent for sent in evidence.later if sent.command in ("ttl", "pttl"))
     for key in evidence.hit.before:
-        if _removes_ttl_for_good(evidence, key) and key not in checked_keys:
-            return Match("{} no longer has a TTL", (key,), is_proven=_is_own_update(evidence, key))
+        if _removes_ttl_for_good(evidence, key):
+            is_proven = _is_own_update(evidence, key) and not _is_ttl_checked(evidence, key)
+            return Match("{} no longer has a TTL", (key,), is_proven=is_proven)
     return None
+
+
+def _is_ttl_checked(evidence: Evidence, key: bytes) -> bool:
+    """Whether the test reads the TTL of a key after the call, and so has passed knowing that it is gone."""
+    after_call = evidence.run.requests[evidence.call.requests[-1].number :]
+    return key in keys_of(sent for sent in after_call if sent.command in ("ttl", "pttl"))
 
 
 def _removes_ttl_for_good(evidence: Evidence, key: bytes) -> bool:
@@ -173,7 +172,7 @@ def _write_after_missed_renewal(evidence: Evidence) -> Match | None:
         if renewal.command not in EXPIRES:
             continue
         (key,) = renewal.keys
-        if _is_permanent(evidence.call.after.get(key)) and _usually_ends_with_ttl(evidence, key):
+        if _is_permanent(evidence.call.after.get(key)) and _usually_updates_with_ttl(evidence, key):
             advice = "Write first, and then send EXPIRE, both in one MULTI."
             match = Match(_RECREATED, (renewal, key), advice=advice, is_proven=evidence.knows_calls)
             return match.between(renewal, renewal)
@@ -183,14 +182,19 @@ def _write_after_missed_renewal(evidence: Evidence) -> Match | None:
 def _commands_of_hit(evidence: Evidence) -> list[Sent]:
     """The request with the fault, or for EXEC all requests of its transaction."""
     hit = evidence.hit
-    of_connection = [
-        sent for sent in evidence.run.requests[: hit.number] if sent.connection == hit.connection
+    if hit.command != "exec":
+        return [hit]
+    earlier = [sent for sent in _requests_before_fault(evidence) if sent.connection == hit.connection]
+    return list(takewhile(lambda sent: sent.command != "multi", reversed(earlier)))
+
+
+def _usually_updates_with_ttl(evidence: Evidence, key: bytes) -> bool:
+    """Whether the normal call also writes a key, and leaves it a TTL. If not, the write is a fallback."""
+    twin_key = evidence.twin_key(key)
+    updates = [
+        sent for sent in writes_to({twin_key}, evidence.normal_call.requests) if sent.command not in EXPIRES
     ]
-    return of_connection[-len(hit.words) :]
-
-
-def _usually_ends_with_ttl(evidence: Evidence, key: bytes) -> bool:
-    return _has_ttl(evidence.normal_call.after.get(evidence.twin_key(key)))
+    return bool(updates) and _has_ttl(evidence.normal_call.after.get(twin_key))
 
 
 def _check_before_fault(evidence: Evidence) -> Sent | None:

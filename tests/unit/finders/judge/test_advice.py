@@ -9,13 +9,7 @@ from pyredis_cluster.finders.faults import BROKEN, Fault, When
 from pyredis_cluster.finders.judge.advice import POPPED, advice_for
 from pyredis_cluster.finders.judge.race_advice import fix_for
 from pyredis_cluster.finders.judge.races import Pattern, Race
-from tests.unit.finders.judge.examples import (
-    EXIT,
-    NOSCRIPT,
-    WRONG,
-    faulted,
-    run_of,
-)
+from tests.unit.finders.judge.examples import EXIT, NOSCRIPT, WRONG, faulted, run_of
 
 
 def advice_on(*scripts, **fields):

@@ -2,11 +2,7 @@
 
 import pytest
 
-from tests.unit.finders.judge.examples import (
-    ELSEWHERE,
-    call,
-    faulted,
-)
+from tests.unit.finders.judge.examples import ELSEWHERE, call, faulted
 
 
 @pytest.mark.parametrize(

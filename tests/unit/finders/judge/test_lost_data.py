@@ -4,12 +4,7 @@ from functools import partial
 
 import pytest
 
-from tests.unit.finders.judge.examples import (
-    derived,
-    faulted,
-    match_of,
-    verdict,
-)
+from tests.unit.finders.judge.examples import derived, faulted, match_of, verdict
 
 crash = partial(derived, "app_crash")
 MOVE = "LPOP a; RPUSH b job @fault"

@@ -10,6 +10,7 @@ from pyredis_cluster.finders.record.runs import Run, SecondCall
 from tests.unit.finders.judge.examples import (
     CLOSED,
     CONSUMER,
+    CRASH,
     ELSEWHERE,
     EXIT,
     GLIDE,
@@ -69,6 +70,10 @@ class TestDeadListener:
         untraced = listening("GET a; PUBLISH news a", failure=EXIT, is_traced=False)
         follow_up = replace(untraced.run, injection=untraced.run.injection._replace(hit=None))
         assert verdict(replace(untraced, follow_up=follow_up)) == "warning command_failed"
+
+    def test_another_rule_does_not_show_the_failure_of_its_follow_up(self):
+        evidence = listening(call("GET a", error=CRASH), failure=CRASH, follow_up=Run(failure=WRONG))
+        assert match_of(evidence).failure is None
 
     def test_its_own_handler_is_blamed(self):
         assert (
@@ -135,5 +140,9 @@ class TestNoRecovery:
     def test_a_client_that_cannot_be_followed_gets_a_warning(self):
         relapse = SecondCall(CLOSED)
         assert verdict(relapsing(relapse, normal=call("GET a", client=GLIDE))) == "warning no_recovery"
+        with_both = ["GET a", call("GET b", client=GLIDE)]
+        assert verdict(relapsing(relapse, normal=with_both)) == "error no_recovery"
+        assert verdict(relapsing(relapse, normal=["GET a @untraced", *with_both])) == "warning no_recovery"
+        assert verdict(relapsing(relapse, normal=["GET a @untraced", "GET b"])) == "error no_recovery"
         assert verdict(relapsing(relapse, is_traced=False)) == "warning no_recovery"
         assert verdict(relapsing(relapse, normal=call("GET a", role=Role.CLIENT))) == "error no_recovery"

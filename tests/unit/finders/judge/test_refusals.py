@@ -4,15 +4,7 @@ from functools import partial
 
 import pytest
 
-from tests.unit.finders.judge.examples import (
-    NOSCRIPT,
-    WRONG,
-    call,
-    derived,
-    faulted,
-    match_of,
-    verdict,
-)
+from tests.unit.finders.judge.examples import NOSCRIPT, WRONG, call, derived, faulted, match_of, verdict
 
 SHA = "63143b6f8007b98c53ca2149822777b3566f9241"
 LOAD = "SCRIPT LOAD return"

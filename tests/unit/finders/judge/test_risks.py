@@ -6,15 +6,7 @@ import pytest
 
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.faults import When
-from tests.unit.finders.judge.examples import (
-    EXIT,
-    HANG,
-    SUBSCRIBER,
-    WRONG,
-    faulted,
-    match_of,
-    verdict,
-)
+from tests.unit.finders.judge.examples import EXIT, HANG, SUBSCRIBER, WRONG, faulted, match_of, verdict
 
 
 class TestNoTimeout:

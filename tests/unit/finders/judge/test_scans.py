@@ -6,50 +6,58 @@ import pytest
 
 from pyredis_cluster.finders.judge.rules import follow_up_for
 from pyredis_cluster.finders.record.runs import Run
-from pyredis_cluster.finders.values import Response
-from tests.unit.finders.judge.examples import (
-    CRASH,
-    WRONG,
-    call,
-    faulted,
-    match_of,
-    verdict,
-)
+from pyredis_cluster.finders.values import Composite, Response
+from tests.unit.finders.judge.examples import CRASH, WRONG, call, faulted, match_of, verdict
 
 CURSOR = b"2147483646"
 
 
 def paged(run="SCAN 0", cursor=CURSOR, fault="reordered", **fields):
-    """The first request of `run` gets an empty page. The normal call returns a key."""
+    """Each SCAN of `run` gets an empty page. The normal call returns a key."""
     evidence = faulted(fault, call("SCAN 0", result=("session:ann",)), run, **{"failure": WRONG, **fields})
-    object.__setattr__(evidence.hit, "reply", (cursor, ()))
+    for sent in evidence.run.requests:
+        if sent.command == "scan":
+            object.__setattr__(sent, "reply", (cursor, ()))
     return evidence
 
 
 class TestDroppedCursor:
-    @pytest.mark.parametrize("result", [None, 0, (), ("session:ann", False)])
+    @pytest.mark.parametrize("result", [None, 0, 0.00223456789, Composite("set"), ("session:ann", False)])
     def test_a_call_reads_one_page(self, result):
         assert verdict(paged(call("SCAN 0", result=result))) == "error dropped_cursor"
 
     def test_the_test_must_fail_because_of_the_pages(self):
         assert verdict(paged(failure=None)) is None
         assert verdict(paged(fault="kill")) == "warning wrong_result"
-        assert verdict(paged(call("SCAN 17", result=()), cursor=b"0")) == "warning wrong_result"
+        assert verdict(paged(cursor=b"0")) == "warning wrong_result"
 
     @pytest.mark.parametrize(
         "run",
         [
-            "SCAN 0; SCAN 2147483646",
+            "SCAN 0; SCAN 0; SCAN 2147483646",
+            ["SCAN 0", "GET a; SCAN 2147483646"],
             "SCAN 0; SET next 2147483646",
             call("SCAN 0", result=(2147483646, ())),
-            call("SCAN 0", result=Response(200, b'{"next": "MjE0NzQ4MzY0Ng=="}')),
         ],
     )
     def test_the_cursor_is_used_or_handed_on(self, run):
         assert verdict(paged(run)) == "warning wrong_result"
 
-    def test_an_unknown_call_may_have_returned_it(self):
-        assert verdict(paged("SCAN 0 @untraced")) == "warning dropped_cursor"
+    def test_a_new_scan_of_the_test_is_no_continuation(self):
+        assert verdict(paged(["SCAN 0", "SCAN 0; SCAN 2147483646"])) == "error dropped_cursor"
+
+    @pytest.mark.parametrize(
+        "run",
+        [
+            "SCAN 0 @untraced",
+            call("SCAN 0", is_generator=True),
+            call("SCAN 0", result=Response(200, b"[]")),
+            call("SCAN 0", result=Composite("Page")),
+            call("SCAN 0", result=("7ffffffe", 0)),
+        ],
+    )
+    def test_the_call_may_have_handed_it_on_unseen(self, run):
+        assert verdict(paged(run)) == "warning dropped_cursor"
 
 
 def reordered(request, result, fault="reordered", **fields):

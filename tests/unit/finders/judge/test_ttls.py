@@ -102,8 +102,9 @@ class TestRemovedTtl:
         assert self.verdict_on("GET a; SET a 2 @fault @untraced") == "warning removed_ttl"
         assert self.verdict_on("SET b 1 EX 9; SET b 2 @fault", is_traced=False) == "warning removed_ttl"
 
-    def test_a_test_that_reads_the_ttl_afterwards_accepts_it(self):
-        assert self.verdict_on(["GET a; SET a 2 @fault", "TTL a"]) is None
+    def test_a_test_that_reads_the_ttl_afterwards_may_accept_it(self):
+        assert self.verdict_on(["GET a; SET a 2 @fault", "TTL a"]) == "warning removed_ttl"
+        assert self.verdict_on(["GET a; SET a 2 @fault; TTL a", "GET a"]) == "error removed_ttl"
         assert self.verdict_on(["TTL a", "GET a; SET a 2 @fault"]) == "error removed_ttl"
 
     @pytest.mark.parametrize(
@@ -177,10 +178,14 @@ class TestExpiryRace:
         on_record = partial(expiring, data=self.RECORD)
         assert on_record("!EXPIRE a 60; HSET a beat 1") == "error expiry_race"
         assert on_record("MULTI; EXPIRE a 60; HSET a beat 1; !EXEC @fault") == "error expiry_race"
-        assert on_record("!MULTI; EXPIRE a 60; GET b @other; GET b @other; HSET a beat 1; EXEC @fault")
+        assert on_record("!MULTI; EXPIRE a 60; MULTI @other; HSET a n 1; EXEC @fault") == "error expiry_race"
         assert on_record("!HSET a beat 1; EXPIRE a 60") is None
         assert on_record("!EXPIRE a 60") is None
         assert on_record("!EXPIRE a 60; HSET a beat 1; PERSIST a") is None
+
+    def test_a_fallback_for_a_missing_key_may_be_permanent(self):
+        run = "DEL a @unseen; EXPIRE a 60; SET a offline"
+        assert verdict(faulted("expiry", "EXPIRE a 60", run, data=self.RECORD)) is None
 
     def test_a_ttl_that_was_just_renewed_does_not_run_out(self):
         assert expiring("EXPIRE a 60; !HSET a beat 1 @fault", data=self.RECORD) is None
