@@ -57,8 +57,11 @@ def _likely_senders(clients: list[tuple[Stack, str]], port: str) -> list[Stack]:
     senders = [stack for stack, used_port in clients if used_port == port]
     if not senders:
         senders = [stack for stack, _ in clients if not _DETACHED.isdisjoint(map(package_of, stack))]
-    if not senders or any(map(_has_caller, senders)):
-        return senders
+    if not senders:
+        return []
+    # The library's own tasks, such as the one that reads replies, must not compete with the user's.
+    if with_caller := [stack for stack in senders if _has_caller(stack)]:
+        return with_caller
     # A library may send in a task of its own, for which the user's task waits without holding a connection.
     without_connection = [stack for stack, used_port in clients if not used_port]
     waiting = [stack for stack in without_connection if not any(map(_is_finalizer, stack))]

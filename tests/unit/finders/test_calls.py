@@ -292,3 +292,46 @@ def test_a_client_without_timeout_is_waited_for_once(search):
     report = search(suite, "--redis-fault-kinds=black_hole", "--redis-fail-on=error", app=COUNT)
     assert (report["tried"], report["left_out"]) == (1, {"after a similar hang": 2})
     assert report["rules"] == ["no_timeout"]
+
+
+DETACHED_CLIENT = """
+import asyncio
+
+class Client:
+    async def connect(self, port):
+        self.replies = asyncio.Queue()
+        self.input, self.output = await asyncio.open_connection("127.0.0.1", port)
+        self.reading = asyncio.create_task(self.read())
+
+    async def read(self):
+        async for line in self.input:
+            self.replies.put_nowait(line)
+
+    async def send(self, request):
+        asyncio.get_running_loop().call_soon(self.output.write, request + b"\\r\\n")
+        return await self.replies.get()
+"""
+
+
+def test_calls_are_known_although_the_client_reads_replies_in_its_own_task(search, pytester):
+    pytester.makepyfile(glide=DETACHED_CLIENT)
+    app = """
+    async def put(client): await client.send(b"SET a 1")
+    async def limit(client): await client.send(b"EXPIRE a 60")
+    async def count(client): await client.send(b"INCR n"); await client.send(b"EXPIRE n 60")
+    """
+    suite = """
+    import glide
+
+    def test_it(redis_server):
+        async def main():
+            client = glide.Client()
+            await client.connect(redis_server.port)
+            for function in (app.put, app.limit, app.count):
+                await function(client)
+            client.output.close()
+            await client.reading
+        asyncio.run(main())
+    """
+    report = search(suite, "--redis-fault-kinds=app_crash", app=app)
+    assert [(each["level"], each["function"]) for each in report["findings"]] == [("error", "count")]
