@@ -257,10 +257,7 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     for kind in kinds:
         if kind in SEARCH_KINDS:
             raise ValueError(f"only the bug search has the kind {kind}")
-        if kind not in (*ALL_KINDS, "all"):
-            raise ValueError(
-                f"there is no kind of fault {kind!r}; choose from {', '.join(ALL_KINDS)}, or all"
-            )
+        _check_known(kind, ALL_KINDS)
     if "all" in kinds:
         return ALL_KINDS
     if not kinds:
@@ -268,10 +265,16 @@ def checked_kinds(kinds: Iterable[str]) -> tuple[str, ...]:
     return kinds
 
 
+def _check_known(kind: str, known: Sequence[str]) -> None:
+    if kind not in (*known, "all"):
+        raise ValueError(f"there is no kind of fault {kind!r}; choose from {', '.join(known)}, or all")
+
+
 def search_kinds(names: Sequence[str]) -> tuple[str, ...]:
     """The kinds that these names choose for a search. Raises ValueError for an unknown name."""
-    checked_kinds(name for name in names if name not in SEARCH_KINDS)
     every_kind = (*ALL_KINDS, *SEARCH_KINDS)
+    for name in names:
+        _check_known(name, every_kind)
     if "all" in names:
         return every_kind
     if names:

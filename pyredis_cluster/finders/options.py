@@ -207,7 +207,7 @@ FAIL_ON: Final = _declare(
         "fail-on",
         Group.SEARCH,
         "With --find-bugs, fail the run on findings of this severity or higher. The default is `error`, or"
-        " `warning` if you select faults with --fault-kinds.",
+        " `warning` if you select faults with --fault-kinds or --fault-at.",
         parse=_severity,
         metavar="error|warning",
         is_replayed=False,

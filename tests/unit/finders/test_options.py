@@ -34,7 +34,7 @@ REFUSED = {
     "--faults --fault-timeout=nan": "--fault-timeout: must be more than 0",
     "--faults --fault-timeout=1s": "--fault-timeout: '1s' is not a number",
     "--faults --fault-kinds=app_crash": "--fault-kinds: only the bug search has",
-    "--find-bugs --fault-kinds=crash": "--fault-kinds: there is no kind",
+    "--find-bugs --fault-kinds=crash": "--fault-kinds: there is no kind .* app_crash",
     "--fault-at=nowhere": "--fault-at: 'nowhere' is not an injection point",
     "--find-bugs --fail-on=note": "--fail-on: must be error or warning",
     "--find-bugs --faults": "--find-bugs cannot be used with --faults",
