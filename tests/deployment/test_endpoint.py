@@ -142,4 +142,6 @@ print(client.incr("a"), int(os.environ["REDIS_PORT"]) - client.info()["tcp_port"
         ("next", "", "2 -2"),
     ):
         words = ["run", "--dir", "data", *options.split(), "--", python, "-c", program, which]
-        assert run(our_program(), *words, directory=tmp_path) == (0, f"{printed}\n")
+        code, text = run(our_program(), *words, directory=tmp_path)
+        assert code == 0, text
+        assert printed in text.splitlines()

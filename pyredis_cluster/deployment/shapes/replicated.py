@@ -44,6 +44,9 @@ class Replicated(Deployment[MemberT]):
             group = [node for node, role in zip(servers, are_replicas, strict=True) if role == wanted]
             await self._each(group, LocalNode.start)
         await self._until_started(are_serving, servers)
+        if self._provider is not None:
+            # This demotes a primary that was replaced while it was down. The wait below covers its sync.
+            await self.move_endpoint()
         await self._each(self.sentinels, LocalNode.start)
         async with self._hurrying():
             await self._until_started(are_serving, self.nodes)
