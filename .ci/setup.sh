@@ -57,9 +57,10 @@ environment() {
     within 300 uv pip install -q -p .venv/bin/python "${@:3}"
 }
 
-# long_tests LEVEL
+# long_tests LEVEL: the tests that need PostgreSQL have their own part in `full`.
 long_tests() {
-    within 2700 .venv/bin/python -m pytest -q -n 4 --level "$1" -m long --durations 10 || repeat_failed
+    within 2700 .venv/bin/python -m pytest -q -n 4 --level "$1" -m long -k 'not postgresql' --durations 10 \
+        || repeat_failed
 }
 
 # The steps without an environment of their own use this one.

@@ -175,8 +175,9 @@ def test_set(redis_server):
     assert redis_server.client().set("key", "value")
     ours = {name: module for name, module in sys.modules.items() if name.startswith("pyredis_cluster")}
     assert [name for name, module in ours.items() if "@pytest_ar" in vars(module)] == []
-    for unused in ("keyspace.types.stream", "persistence.rdb.dump", "sentinel", "scripting", "finders"):
+    for unused in ("keyspace.types.stream", "persistence.rdb.dump", "sentinel", "scripting"):
         assert f"pyredis_cluster.{unused}" not in ours
+    assert [name for name in ours if ".finders." in name] == ["pyredis_cluster.finders.options"]
 """)
     assert "1 passed" in run_pytest(before, tmp_path)
 

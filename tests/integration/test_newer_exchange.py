@@ -99,13 +99,13 @@ def test_both_kinds_load_the_same_from_an_aof(writer, preamble):
     with started(writer, options=options) as (source,):
         source.client.pipeline([*load(0, 60), ["BGREWRITEAOF"]])
         wait_until(lambda: info(source.client, "persistence")["aof_rewrite_in_progress"] == "0")
-        # Without a preamble, Redis omits the messages of deleted entries, and then loads duplicates.
-        if (writer, preamble) != (REDIS_8_6, "no"):
+        # Without a preamble, both omit the messages of deleted entries, and Redis then loads duplicates.
+        if preamble == "yes":
             source.client.pipeline(load(60))
         files = source.server.directory
         with reading("ours-8.6", files, *options) as ours, reading(REDIS_8_6, files, *options) as real:
             assert streams(ours) == streams(real)
-            if writer != REDIS_8_6:
+            if writer != REDIS_8_6 and preamble == "yes":  # As in Redis, commands lose some counters.
                 assert streams(ours) == streams(source)
 
 

@@ -239,18 +239,21 @@ def _fail_over(watched: Watched) -> None:
 
 
 def test_a_file_that_cannot_be_written(tmp_path: Path) -> None:
-    """The sentinel's directory was moved away. It reports that it cannot save its file, and keeps working."""
+    """A directory has replaced the sentinel's file. It reports that it cannot save, and keeps working."""
     with well_watched(tmp_path) as watched:
         sentinel = watched.sentinels[0]
-        shutil.move(sentinel.home, tmp_path / "elsewhere")
+        file = sentinel.config
+        shutil.move(file, tmp_path / "elsewhere")
+        file.mkdir()
         with pytest.raises(ReplyError, match=r"ERR Failed to save config file"):
             sentinel.ask("SENTINEL", "FLUSHCONFIG")
-        log = tmp_path / "elsewhere" / "log.txt"
+        log = sentinel.home / "log.txt"
         said = "WARNING: Sentinel was not able to save the new configuration on disk!!!"
         assert said in log.read_text()
         _fail_over(watched)
         assert log.read_text().count(said) > 1
-        shutil.move(tmp_path / "elsewhere", sentinel.home)
+        file.rmdir()
+        shutil.move(tmp_path / "elsewhere", file)
         assert sentinel.ask("SENTINEL", "FLUSHCONFIG") == "OK"
         assert f"sentinel monitor {NAME} 127.0.0.1 {watched.servers[1].port} 1\n" in sentinel.text()
 
