@@ -135,7 +135,7 @@ class _Race:
 @click.option(
     "--json", "json_file", type=click.Path(dir_okay=False, path_type=Path), help="Write all figures."
 )
-@click.option("--markdown", is_flag=True, help="Print Markdown, as in docs/reference/performance.md.")
+@click.option("--markdown", is_flag=True, help="Print Markdown.")
 def main(
     baseline: str,
     subject: str,

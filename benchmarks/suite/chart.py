@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from html import escape
 
-_WIDTH, _LABELS, _BARS, _ROW = 660, 150, 440, 24
+_WIDTH, _LABELS, _BARS, _ROW = 700, 190, 440, 24
 
 
 def bar_chart(seconds: Mapping[str, Mapping[str, float]]) -> str:
