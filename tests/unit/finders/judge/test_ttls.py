@@ -180,7 +180,7 @@ class TestExpiryRace:
         assert on_record("MULTI; EXPIRE a 60; HSET a beat 1; !EXEC @fault") == "error expiry_race"
         assert on_record("!MULTI; EXPIRE a 60; MULTI @other; HSET a n 1; EXEC @fault") == "error expiry_race"
         assert on_record("!HSET a beat 1; EXPIRE a 60") is None
-        assert on_record("!EXPIRE a 60") is None
+        assert on_record("!EXPIRE a 60; HSET a beat 1; EXPIRE a 60") is None
         assert on_record("!EXPIRE a 60; HSET a beat 1; PERSIST a") is None
 
     def test_a_fallback_for_a_missing_key_may_be_permanent(self):
