@@ -98,18 +98,19 @@ class NetworkWatch:
 
     def unwatched_connection(self) -> Obstacle | None:
         """The obstacle if compiled code has a TCP connection to the outside, whose use cannot be seen."""
-        peers = {
-            opened.fd: opened.peer
+        outside = {
+            opened
             for opened in _open_sockets()
             if isinstance(opened.peer, tuple) and not self._is_own(opened.peer)
         }
-        if not peers:
+        if not outside:
             return None
-        unwatched_fds = peers.keys() - _watched_descriptors()
-        if not unwatched_fds:
-            return None
-        peer = peers[min(unwatched_fds)]
-        return Obstacle(f"compiled code has a connection to {_text_of(peer)}", MOCK_IT)
+        watched = _watched_descriptors()
+        # List the sockets again. One that a server's thread has closed meanwhile has no Python object either.
+        for opened in _open_sockets():
+            if opened in outside and opened.fd not in watched:
+                return Obstacle(f"compiled code has a connection to {_text_of(opened.peer)}", MOCK_IT)
+        return None
 
 
 def _open_sockets() -> Iterator[_OpenSocket]:
