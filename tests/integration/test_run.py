@@ -96,7 +96,6 @@ sys.exit({exit_code})
 """
     code, text = run(OURS, "run", "--cluster-node-timeout", "1000", *python(program), directory=tmp_path)
     assert code == exit_code
-    text = re.sub(r"(?m)^Starting: .*\n", "", text)  # A busy machine shows its progress.
     assert re.search("is killed.*is a primary.*are reset", text, re.DOTALL) if exit_code else not text, text
 
 

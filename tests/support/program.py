@@ -131,9 +131,12 @@ def started(
 
 
 def run(program: Program, *arguments: str, directory: Path, stdin: bytes = b"") -> tuple[int, str]:
-    """Run the program until it ends. Returns its exit code and output."""
+    """Run the program until it ends. Returns its exit code and output.
+
+    The lines on the progress of the start are left out, because only a busy machine has them.
+    """
     with started(program, *arguments, directory=directory, stdin=stdin) as process:
-        return process.wait(), process.text()
+        return process.wait(), re.sub(r"(?m)^Starting: .*\n", "", process.text())
 
 
 def connect(port: int, *, host: str = "127.0.0.1") -> RawClient:
