@@ -133,7 +133,7 @@ client = redis.from_url(os.environ["REDIS_URL"])
 if sys.argv[1] == "first":
     old, new = [int(each.split(":")[1]) for each in os.environ["REDIS_NODES"].split(",")]
     redis.Redis(port=new).execute_command("FAULT", "NODE", old, "KILL")
-    redis.Redis(port=new).execute_command("FAULT", "WAIT")
+    redis.Redis(port=new, socket_timeout=None).execute_command("FAULT", "WAIT")
 print(client.incr("a"), int(os.environ["REDIS_PORT"]) - client.info()["tcp_port"])
 """
     python = our_program().argv[0]
