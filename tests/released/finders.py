@@ -26,6 +26,8 @@ WITH_BASELINE = {
     "pytest-calls": f"{CALLS} --redis-fault-kinds=concurrent_call,app_crash "
     "--redis-find-bugs-json=report.json",
     "pytest-rules": f"{PYTEST.replace('suite.py', 'jobs_suite.py')} --redis-find-bugs-json=report.json",
+    "pytest-cursor": f"{PYTEST.replace('suite.py', 'users_suite.py')} --redis-fault-kinds=reordered "
+    "--redis-find-bugs-json=report.json",
     "pytest-check": f"{PYTEST} --redis-cluster-check-json=report.json",
     "pytest-provider": f"{PYTEST} --redis-check-for=ours.toml --redis-cluster-check-json=report.json",
     "run-search": f"{_RUN} --find-bugs --fault-kinds expiry --faults-json {_SHOP}",
@@ -49,9 +51,10 @@ REPLIES = {
 
 
 RELEASES = {
-    "22644c7f": {*REPORTS, *REPLIES} - {"pytest-calls", "pytest-rules", "profile-version"},
-    "a760c98e": {*REPORTS, "profile-version"} - {"pytest-rules"},
-    "39c15b2b": {*REPORTS},
+    "22644c7f": {*REPORTS, *REPLIES} - {"pytest-calls", "pytest-rules", "pytest-cursor", "profile-version"},
+    "a760c98e": {*REPORTS, "profile-version"} - {"pytest-rules", "pytest-cursor"},
+    "39c15b2b": {*REPORTS} - {"pytest-cursor"},
+    "548cbe35": {*REPORTS},
 }
 """The stored runs of each release. The baselines of the first name kinds of faults, later ones rules."""
 

@@ -26,6 +26,9 @@ MOST_NODES = 3
 PASSWORD = "secret"
 DATA = "$DATA"
 """Stands for the absolute path of the data directory, which a sentinel writes into its file."""
+_LAST_PORT = "$LAST_PORT"
+"""Stands in options for the highest port that a sample may use."""
+_SEED = "seed.redis"
 
 # Each line is a request for the first node, or with `1>` or `2>` for another one. $ID0 and $ID1 are node ids.
 # The replies to lines with `?` are stored, after all other lines have run.
@@ -70,6 +73,13 @@ TDIGEST.CREATE {b}digest | TDIGEST.ADD {b}digest 1 2 9 | ? TDIGEST.QUANTILE {b}d
 _ARRAYS = """
 ARSET {b}array 3 a b | ARSET {b}array 100000 far | ? ARMGET {b}array 0 3 4 100000 | ? ARLEN {b}array
 """
+_REDIS_8_10 = """
+RPUSH {b}from a b c | LMOVEM {b}from {b}to LEFT RIGHT COUNT 2 BULK
+? LRANGE {b}from 0 -1 | ? LRANGE {b}to 0 -1
+HIMPORT PREPARE person name age | HIMPORT SET {b}person person ann 41 | ? HMGET {b}person name age
+JSON.SET {b}prices $ '[{"net":1},{"net":5}]' | JSON.SET {b}prices '$[?(@.net * 2 > 4)].net' 6
+? JSON.GET {b}prices
+"""
 _NODES = """
 1> SET {a}text other | ? 1> GET {a}text
 ? CLUSTER MYID | ? 1> CLUSTER MYID | ? CLUSTER MYSHARDID | ? GET {a}text | ? 1> GET {b}text
@@ -83,6 +93,13 @@ SET {c}stays 1 | 1> CLUSTER SETSLOT 7365 IMPORTING $ID0 | CLUSTER SETSLOT 7365 M
 _SENTINEL = """
 2> SENTINEL SET mymaster parallel-syncs 7
 ? 2> SENTINEL MYID | ? 2> SENTINEL GET-MASTER-ADDR-BY-NAME mymaster | ? 1> CONFIG GET replicaof
+"""
+_SENTINEL_OPTIONS = """
+? 2> SENTINEL MYID | ? 2> SENTINEL GET-MASTER-ADDR-BY-NAME orders | ? 2> ACL GETUSER default
+"""
+_REWRITTEN = """
+CONFIG SET maxmemory-policy allkeys-lru | ACL SETUSER reader on >word ~key:* +@read | CONFIG REWRITE
+? CONFIG GET maxmemory-policy | ? CONFIG GET maxmemory | ? ACL GETUSER reader
 """
 _USERS = """
 ACL SETUSER reader on >word ~key:* &news +@read (+set ~own:*) | ACL SAVE | ? ACL LIST
@@ -98,6 +115,7 @@ _TWO = "--primaries 2 --replicas 0"
 _WATCHED = "--sentinels 1 --replicas 1"
 _AOF = "--appendonly yes --appendfsync always"
 _NEWER = _CLASSIC + _STREAMS_AND_FUNCTIONS + _FIELD_TIMES
+_NEWEST = _NEWER + _VECTORS + _MODULES + _ARRAYS + _REDIS_8_10
 
 
 class Sample(NamedTuple):
@@ -157,6 +175,17 @@ RELEASES = {
         "users": Sample(f"{_ONE} --maxmemory 9mb --aclfile users.acl", _USERS),
         "sentinel": Sample(f"{_WATCHED} --requirepass {PASSWORD}", _CLASSIC + _SENTINEL + "SAVE"),
     },
+    "548cbe35": {
+        "moving-slot": Sample(f"{_TWO} --redis-version 8.10", _NEWEST + _NODES + _MOVING + "SAVE | 1> SAVE"),
+        "modules-aof": Sample(f"{_ONE} {_AOF} --redis-version 8.10", _NEWEST),
+        "rewritten": Sample("--standalone --maxmemory 9mb", _REWRITTEN),
+        "loaded": Sample(f"{_TWO} --load {_SEED}", "? GET {b}loaded | ? 1> LRANGE {a}loaded 0 -1"),
+        "sentinel-options": Sample(
+            f"--sentinels 1 --replicas 0 --sentinel-port {_LAST_PORT} --master-name orders --quorum 1"
+            f" --down-after-ms 4321 --requirepass {PASSWORD} --sentinel-password {PASSWORD}",
+            _CLASSIC + _SENTINEL_OPTIONS + "SAVE",
+        ),
+    },
 }
 
 
@@ -202,10 +231,12 @@ def with_ports(text: str, old: int, new: int) -> str:
 
 def _store(sample: Sample, checkout: str, target: Path) -> None:
     with place(MOST_NODES) as (port, directory):
-        (directory / "data" / str(port)).mkdir(parents=True)
         if "--aclfile" in sample.options:
+            (directory / "data" / str(port)).mkdir(parents=True)
             (directory / "data" / str(port) / "users.acl").touch()
-        with up(directory, f"--port {port} {sample.options}", checkout) as process:
+        (directory / _SEED).write_text("SET {b}loaded 1\nRPUSH {a}loaded x y\n")
+        options = sample.options.replace(_LAST_PORT, str(port + MOST_NODES - 1))
+        with up(directory, f"--port {port} {options}", checkout) as process:
             ask(sample, port, questions=False)
             replies = ask(sample, port, questions=True)
             # Killed, so that the files stay as they are while the nodes run.

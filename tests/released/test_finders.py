@@ -16,9 +16,14 @@ def project(tmp_path):
     return shutil.copytree(HERE / "project", tmp_path / "project")
 
 
-def each_stored(names):
-    cases = [(release, name) for release in RELEASES for name in names if name in RELEASES[release]]
-    return pytest.mark.parametrize(("release", "name"), cases)
+def each_stored(names, suffix):
+    """Run a test for each stored file of these runs, but only once for equal files of several releases."""
+    cases = {}
+    for release in RELEASES:
+        for name in names:
+            if name in RELEASES[release]:
+                cases.setdefault((name, (HERE / release / f"{name}{suffix}").read_bytes()), (release, name))
+    return pytest.mark.parametrize(("release", "name"), list(cases.values()))
 
 
 def read(path):
@@ -40,20 +45,23 @@ def fields(value, path=""):
     return found
 
 
-@each_stored(REPORTS)
-def test_a_run_without_baseline_fails_and_reports_every_field(project, release, name):
+@pytest.mark.parametrize("name", REPORTS)
+def test_a_run_without_baseline_fails_and_reports_every_field(project, name):
     run(REPORTS[name], project, code=1)
-    assert fields(read(HERE / release / f"{name}.json")) <= fields(read(project / "report.json"))
+    reported = fields(read(project / "report.json"))
+    for release in RELEASES:
+        if name in RELEASES[release]:
+            assert fields(read(HERE / release / f"{name}.json")) <= reported, release
 
 
-@each_stored(WITH_BASELINE)
+@each_stored(WITH_BASELINE, ".txt")
 def test_a_run_with_the_baseline_passes(project, release, name):
     shutil.copy(HERE / release / f"{name}.txt", project)
     run(WITH_BASELINE[name], project, f"baseline={name}.txt")
     assert read(project / "report.json")["known"]
 
 
-@each_stored(REPLIES)
+@each_stored(REPLIES, ".json")
 def test_a_point_or_profile_gives_the_same_replies(project, release, name):
     run(REPLIES[name], project)
     assert replies(project / "report.json") == replies(HERE / release / f"{name}.json")

@@ -12,7 +12,7 @@ import pytest
 
 from pyredis_cluster.cli.up.home import HOME_VARIABLE, Home
 from tests.clients.driver.processes import place
-from tests.released.samples import DATA, HERE, MOST_NODES, RELEASES, ask, up, with_ports
+from tests.released.samples import DATA, HERE, MOST_NODES, PASSWORD, RELEASES, ask, up, with_ports
 from tests.support.program import LIMIT_S, connect, wait_until
 from tests.support.servers import our_program
 
@@ -42,6 +42,11 @@ def test_opens_whole(release: str, name: str) -> None:
             if name == "sentinel":
                 with connect(port + 2) as sentinel:
                     assert b"parallel-syncs\r\n$1\r\n7\r\n" in sentinel.call("SENTINEL", "MASTER", "mymaster")
+            if name == "sentinel-options":
+                with connect(port + 2) as sentinel:
+                    sentinel.call("AUTH", PASSWORD)
+                    master = sentinel.call("SENTINEL", "MASTER", "orders")
+                    assert b"down-after-milliseconds\r\n$4\r\n4321\r\n" in master
 
 
 def test_a_sample_has_a_padded_nodes_conf() -> None:
@@ -49,14 +54,31 @@ def test_a_sample_has_a_padded_nodes_conf() -> None:
     assert ["    \n" in text and "[7365-" in text for text in texts] == [True, True]
 
 
-def test_a_cluster_that_a_release_has_detached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("release", "options"),
+    [("40686fb", ""), ("548cbe35", "--dir data --load seed.redis --sentinels 1 --master-name orders")],
+)
+def test_a_cluster_that_a_release_has_detached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str, options: str
+) -> None:
     """The files are those of `up --detach --name kept --port 17000`. The test plays the cluster's process."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "seed.redis").write_text("SET key value\n")
     monkeypatch.setenv(HOME_VARIABLE, str(tmp_path))
-    home = Home(shutil.copytree(HERE / "40686fb" / "detached", tmp_path / "named-kept"))
+    home = Home(shutil.copytree(HERE / release / "detached", tmp_path / "named-kept"))
     stored = json.loads((home.path / "ready.json").read_text())
     with contextlib.ExitStack() as stack:
         with home.occupied():
-            words = [*our_program().argv, "up", "--detach", "--name", "kept", "--port", "17000"]
+            words = [
+                *our_program().argv,
+                "up",
+                "--detach",
+                "--name",
+                "kept",
+                "--port",
+                "17000",
+                *options.split(),
+            ]
             again = subprocess.run(words, capture_output=True, text=True, timeout=LIMIT_S)
             assert (again.returncode, again.stdout) == (0, stored["table"] + "\n"), again.stderr
             down = stack.enter_context(subprocess.Popen([*our_program().argv, "down", "kept"]))
