@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
 
 _NEWER_OPTIONS = (
-    *("endpoint", "hosted", "load"),
+    *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
     *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms"),
 )
 """The options that `up` has gained since the first release with --detach."""
@@ -117,10 +117,11 @@ def up(
 
         check_options(context)
         for newer in _NEWER_OPTIONS:
-            if options[newer] in (None, ()):
+            if options[newer] in (None, ()) or options[newer] is False:
                 del options[newer]  # Clusters of earlier versions must keep their summary.
         summary = json.dumps([options, context.args], sort_keys=True)
-        return detaching.detach(["up", "--in-background", *words], summary, name, as_json=is_json)
+        words = ["up", "--in-background", *words]
+        return detaching.detach(words, summary, name, as_json=is_json, files=context.params["load"])
     from pyredis_cluster.cli.up.run import bring_up_detached, bring_up_here
 
     with wanted_nodes(context) as wanted:

@@ -1,5 +1,6 @@
 """Which files `load` accepts, and how it explains those that it cannot load."""
 
+import bz2
 import codecs
 import gzip
 import time
@@ -64,16 +65,22 @@ def test_a_long_script(tmp_path):
         (b"CONFIG SET maxmemory 1", "line 1: CONFIG SET cannot be part of a seed"),
         (b"SUBSCRIBE a", "line 1: SUBSCRIBE cannot be part of a seed"),
         (b"JSON.SET a $ 1", "--modules all"),
-        (b"SELECT 1", "line 1: the file uses a database that does not exist here: this cluster has 1"),
+        (b"SELECT 1\nSET a 1", "1 key in database 1, but this cluster has 1 database. Choose one with"),
+        (b"HEXPIRE a 1 FIELDS 1 f", "--redis-version"),
+        (b"127.0.0.1:6379> SET a 1", "Remove the prompt"),
+        ("SET\u00a0a 1".encode(), "invisible character U+00A0"),
+        (b"\x01\x02", "this is binary data"),
+        (bz2.compress(RESP), "this is a bzip2 file"),
         (RESP + b"NOTHING", "line 18: ERR unknown command"),
         (RESP[:-4], "line 8: an argument does not have the 3 bytes"),
         (b"*2\r\n$3\r\nGET\r\n", "line 1: the RESP command has fewer arguments"),
-        (gzip.compress(RESP, mtime=0), "Is the file compressed?"),
+        (gzip.compress(RESP, mtime=0)[:-9], "the gzip file is damaged"),
         (b"", "the file is empty"),
         (b"REDIS0014\xff", "--redis-version 8.8"),
         (b"REDIS0011\x00\x01k\x05ab", "byte 15, key 'k': the file ends too early"),
         (b"REDIS0011\xff12345678", "Wrong RDB checksum"),
-        (b"REDIS0011\xfe\x01", "this cluster has 1 database"),
+        (b"REDIS0011\xfe\x01\x00\x01k\x01v\xff" + bytes(8), "use `--standalone`"),
+        (b"REDIS0011\xf7\x81graphdat\x02\x01\x02\x00\x00", "We do not emulate that module"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -106,7 +113,8 @@ def test_expired_keys_are_counted(tmp_path):
     servers = Server(load=dump)
     servers.load_time_ms = round(1000 * (time.time() + 500))
     with servers:
-        assert servers.load_summary == f"Loaded 1 key from {dump}; 1 had expired."
+        assert servers.load_summary.startswith(f"Loaded 1 key from {dump}; 1 had expired.")
+        assert "load_fresh_ttls=True" in servers.load_summary
 
 
 @pytest.mark.parametrize("config", [{"save": "3600 1"}, {"appendonly": True}], ids=str)

@@ -4,10 +4,12 @@ import contextlib
 import json
 import os
 import signal
+import subprocess
 import sys
 
 import pytest
 
+from pyredis_cluster.cli.up.home import HOME_VARIABLE
 from tests.deployment.drivers import ask
 from tests.support.program import run, started, wait_until
 from tests.support.servers import our_program
@@ -62,7 +64,8 @@ def test_a_failed_load_leaves_no_directory(tmp_path):
     done = run(OURS, *KEPT, "--load", "seed", "--load", "bad", directory=tmp_path)
     assert done == (
         1,
-        "Cannot load bad, line 1: ERR wrong number of arguments for 'set' command\n",
+        "Cannot load bad, line 1: ERR wrong number of arguments for 'set' command. To go on after failing"
+        " lines, use `--load-skip-errors`, or in tests load_skip_errors=True.\n",
     )
     assert not (tmp_path / "kept").exists()
 
@@ -104,3 +107,37 @@ def test_run(tmp_path):
         directory=tmp_path,
     )
     assert done == (0, "Loaded 2 keys from seed; 0 had expired.\n2\n")
+
+
+@pytest.mark.parametrize("path", ["-", "/dev/stdin", "/dev/fd/{}"])
+def test_a_detached_server_loads_a_pipe_with_the_choices(tmp_path, path):
+    reading, writing = os.pipe()
+    os.write(writing, b"SET a 1\nSELECT 2\nSET b 1\nINCR\n")
+    os.close(writing)
+    command = [sys.executable, "-m", "pyredis_cluster"]
+    choices = ["--load", path.format(reading), "--load-db", "2", "--load-skip-errors", "--load-fresh-ttls"]
+    options = {"cwd": tmp_path, "env": {**os.environ, HOME_VARIABLE: str(tmp_path)}, "timeout": 60}
+    try:
+        told = subprocess.check_output(
+            [*command, "up", "--detach", "--json", "--standalone", "--port", "auto", *choices],
+            stdin=subprocess.DEVNULL if "fd" in path else reading,
+            pass_fds=[reading],
+            **options,
+        )
+        assert ask(json.loads(told)["nodes"][0]["port"], "GET", "b") == b"1"
+        assert "Left out 1 key in database 0. 1 command failed." in json.loads(told)["load"]
+    finally:
+        os.close(reading)
+        subprocess.run([*command, "down"], check=True, **options)
+
+
+@pytest.mark.parametrize("shape", [(), ("--standalone", "--replicas", "1"), ("--sentinels", "3")], ids=str)
+def test_the_directory_of_another_up_loads_without_its_replicas(tmp_path, shape):
+    first = ("up", "--json", "--port", "auto", "--dir", "first", "--load", "seed", *shape)
+    with started(OURS, *first, directory=tmp_path) as process:
+        process.wait_for("\n")
+        process.signal(signal.SIGINT)
+        process.wait()
+    with kept(tmp_path, "--load", "first") as (port, note):
+        assert note.startswith("Loaded 2 keys from first; 0 had expired. Not read, as they are replicas")
+        assert ask(port, "DBSIZE") == b"2"

@@ -24,6 +24,7 @@ from pyredis_cluster.cli.up.shape import (
     option_name,
     remembered,
 )
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES, with_nearest
 
@@ -185,9 +186,28 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             heading=Heading.DATA,
             multiple=True,
             type=click.Path(),
-            metavar="FILE",
-            help="Start with the data in an RDB file, or in a file of commands. Can be repeated. With --dir,"
-            " only a new directory is filled.",
+            metavar="PATH",
+            help="Start with the data in an RDB file, an AOF, a data folder or a file of commands; `-` is"
+            " standard input. Can be repeated. With --dir, only a new directory is filled.",
+        ),
+        grouped_option(
+            "--load-db",
+            heading=Heading.DATA,
+            type=click.IntRange(min=0),
+            metavar="N",
+            help="Load only this database of the files, as database 0.",
+        ),
+        grouped_option(
+            "--load-fresh-ttls",
+            heading=Heading.DATA,
+            is_flag=True,
+            help="Give loaded keys the TTL that they had when the dump was saved.",
+        ),
+        grouped_option(
+            "--load-skip-errors",
+            heading=Heading.DATA,
+            is_flag=True,
+            help="Go on after failing lines in a file of commands, and report them.",
         ),
         grouped_option(
             "--config",
@@ -264,6 +284,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             check_for="".join(values.get("check_for", ())),
             monitoring=_monitoring(values),
             load=values["load"],
+            load_choices=_load_choices(values),
         )
         yield Wanted(options, values["processes"], given, has_page)
 
@@ -274,6 +295,15 @@ def check_options(context: click.Context) -> None:
     _directives(context)
     _monitoring(context.params)
     _announced(context.params["announce"])
+    _load_choices(context.params)
+
+
+def _load_choices(values: dict[str, Any]) -> LoadChoices:
+    """Raises click.UsageError if there is nothing to load."""
+    choices = LoadChoices(values["load_db"], values["load_fresh_ttls"], values["load_skip_errors"])
+    if choices != LoadChoices() and not values["load"]:
+        raise click.UsageError("--load-db, --load-fresh-ttls and --load-skip-errors need --load.")
+    return choices
 
 
 def _given(context: click.Context) -> set[str]:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
+import re
 import subprocess
+import sys
 import time
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
 from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Detached, Home, all_detached
@@ -17,6 +20,7 @@ from pyredis_cluster.cli.up.shape import UpError, write_privately
 
 _ANSWER_S: Final = 30.0
 """How long a cluster may take to notice that it is asked to end. Saving its data may then take any time."""
+_DESCRIPTOR: Final = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")
 _PROGRESS: Final = ("Starting", "Saving")
 """The first words of the lines that show progress."""
 
@@ -35,11 +39,11 @@ def _explaining() -> Iterator[None]:
 
 
 @_explaining()
-def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> int:
+def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, files: Sequence[str] = ()) -> int:
     """Start the cluster unless it runs, and print how to reach it. Returns the exit code.
 
     `words` are the arguments of `up` for the cluster's own process. `options` is a text that is the same for
-    the same options. Raises UpError.
+    the same options. `files` are those that the cluster loads. Raises UpError.
     """
     home = Home.of(name)
     digest = hashlib.sha256(options.encode()).hexdigest()
@@ -47,7 +51,7 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
         if not home.is_occupied():
             home.clear()
             write_privately(str(home.options), digest)
-            cluster = _start(home, words, shows_progress=not as_json or is_watched())
+            cluster = _start(home, words, files, shows_progress=not as_json or is_watched())
         elif (found := home.find()) is None:
             raise UpError(f"The cluster is starting or stopping. Its output is in {home.log}.")
         elif home.options.read_text() != digest:
@@ -63,12 +67,12 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool) -> i
     return 0 if cluster.told.get("ready", True) else NOT_READY
 
 
-def _start(home: Home, words: Sequence[str], *, shows_progress: bool) -> Detached:
+def _start(home: Home, words: Sequence[str], files: Sequence[str], *, shows_progress: bool) -> Detached:
     """Start the process of the cluster, and wait until that is ready. Raises UpError with its output."""
     home.log.unlink(missing_ok=True)
     with home.log.open("ab") as log:
         process = start_background_process(
-            "pyredis_cluster", words, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT
+            "pyredis_cluster", words, stdout=log, stderr=subprocess.STDOUT, **_inputs_for(files)
         )
     output = _Output(home)
     try:
@@ -83,6 +87,16 @@ def _start(home: Home, words: Sequence[str], *, shows_progress: bool) -> Detache
         process.wait()
         raise
     return cluster
+
+
+def _inputs_for(files: Sequence[str]) -> dict[str, Any]:
+    """The arguments of `Popen` that pass on the pipes among `files`, such as those of a shell's `<(...)`."""
+    descriptors = {int(found[1]) for path in files if (found := _DESCRIPTOR.fullmatch(path))}
+    reads_stdin = 0 in descriptors or "-" in files or "/dev/stdin" in files
+    return {
+        "stdin": sys.stdin if reads_stdin else subprocess.DEVNULL,
+        "pass_fds": [each for each in descriptors if each > 2 and os.path.exists(f"/dev/fd/{each}")],
+    }
 
 
 @_explaining()

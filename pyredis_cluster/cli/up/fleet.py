@@ -148,7 +148,7 @@ class Fleet(Place[Any]):
 
         config = node_config(self.options, self._plans[0])
         show_progress = StartProgress(self.tell_progress).show_seed
-        reader = SeedReader(config, time.time_ns() // 1_000_000, show_progress)
+        reader = SeedReader(config, time.time_ns() // 1_000_000, show_progress, self.options.load_choices)
         seed, self.load_summary = await reader.read(self.options.load)
         may_be_reset = not self.is_kept and config.text("enable-fault-command") != "no"
         self.deployment.seeding = Seeding(seed, show_progress, may_be_reset=may_be_reset)

@@ -19,6 +19,7 @@ from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, SourceLine, load_text
 from pyredis_cluster.config.plain_text import odd_option
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_PORT_OFFSET
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.net.sockets import loopback_addresses
@@ -104,6 +105,7 @@ class UpOptions:
     check_for: str = ""
     monitoring: Monitoring = field(default_factory=Monitoring)
     load: tuple[str, ...] = ()
+    load_choices: LoadChoices = field(default_factory=LoadChoices)
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -232,6 +234,9 @@ def _similar(name: str) -> str:
         "announce",
         "config",
         "load",
+        "load-db",
+        "load-fresh-ttls",
+        "load-skip-errors",
         "json",
         "detach",
         "env",

@@ -5,13 +5,14 @@ from __future__ import annotations
 import codecs
 import io
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
 _COMMENTS: Final = (b"#", b"//")
 _LINE_ENDS: Final = (b"\r\n", b"\n", b"")
+_CONTROL_CHARACTER: Final = re.compile(rb"[\x00-\x1f\x7f]")
 _ARRAY: Final = re.compile(rb"\*(\d{1,9})")
 _BULK: Final = re.compile(rb"\$(\d{1,10})")
 
@@ -24,8 +25,11 @@ class LineError(ValueError):
         self.number = number
 
 
-def commands_in(content: bytes) -> Iterator[tuple[int, list[bytes]]]:
-    """Yield each command after the number of its first line. Raises LineError."""
+def commands_in(content: bytes, fail: Callable[[LineError], None]) -> Iterator[tuple[int, list[bytes]]]:
+    """Yield each command after the number of its first line.
+
+    `fail` is called for a line that cannot be read. Raises LineError if the rest cannot be read either.
+    """
     file = io.BytesIO(_as_plain_bytes(content))
     number = 0
     while line := file.readline():
@@ -39,7 +43,18 @@ def commands_in(content: bytes) -> Iterator[tuple[int, list[bytes]]]:
                 yield number, argv
             number += sum(2 + word.count(b"\n") for word in argv)
         else:
-            yield number, _words_of(line, number)
+            _require_text(line, number)
+            try:
+                words = split_words(line)
+            except UnbalancedQuotes:
+                fail(LineError(number, "unbalanced quotes"))
+            else:
+                yield number, words
+
+
+def selects_database(content: bytes) -> bool:
+    """Whether there is a SELECT among the commands. Raises LineError."""
+    return any(argv[0].lower() == b"select" for _, argv in commands_in(content, lambda error: None))
 
 
 def _as_plain_bytes(content: bytes) -> bytes:
@@ -54,14 +69,10 @@ def _as_plain_bytes(content: bytes) -> bytes:
     return content
 
 
-def _words_of(line: bytes, number: int) -> list[bytes]:
+def _require_text(line: bytes, number: int) -> None:
     name = line.split(maxsplit=1)[0]
-    if b"\0" in line or not name.decode("latin-1").isprintable():
-        raise LineError(number, "this is neither a command nor an RDB file. Is the file compressed?")
-    try:
-        return split_words(line)
-    except UnbalancedQuotes:
-        raise LineError(number, "unbalanced quotes") from None
+    if b"\0" in line or _CONTROL_CHARACTER.search(name):
+        raise LineError(number, "this is binary data, but neither an RDB file nor an AOF")
 
 
 def _read_bulk(file: io.BytesIO, number: int) -> bytes:

@@ -1,46 +1,36 @@
-"""Reads seed files into a server that is never started, so that every topology gets the same data."""
+"""Reads the files of a seed, apart from any node, so that every topology gets the same data.
+
+Each dump and each AOF is loaded by a server of its own, and the results are merged. A file of commands
+runs on the data of all files before it.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import random
-import re
+import time
+from collections import Counter
 from collections.abc import Callable, Sequence
-from pathlib import Path
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.seed.command_file import LineError, commands_in
+from pyredis_cluster.deployment.seed import advice, formats
+from pyredis_cluster.deployment.seed.backups import Backup, find_backups, is_named_as_aof
+from pyredis_cluster.deployment.seed.choices import LoadChoices
+from pyredis_cluster.deployment.seed.command_file import LineError, commands_in, selects_database
 from pyredis_cluster.deployment.seed.content import Seed
-from pyredis_cluster.deployment.seed.replay import Replay
+from pyredis_cluster.deployment.seed.files import content_of, modified_ms, refusal, refuse_archive
+from pyredis_cluster.deployment.seed.loader import Loader
+from pyredis_cluster.deployment.seed.merging import Merger
+from pyredis_cluster.deployment.seed.replay import Replay, is_about_data
+from pyredis_cluster.deployment.seed.seeded_data import SeededData
 from pyredis_cluster.diagnosis.wording import counted
-from pyredis_cluster.persistence.loading import KeyspaceSink
-from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.errors import RdbError
-from pyredis_cluster.persistence.rdb.reader import RdbReader
 from pyredis_cluster.printable import printable
-from pyredis_cluster.server.errors import SeedError
-from pyredis_cluster.server.server import Server
-from pyredis_cluster.server.system_clock import SystemClock
+from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_RDB_HEADER: Final = re.compile(rb"REDIS\d{4}|VALKEY\d{3}")
-_SLICE_BYTES: Final = 1 << 20
 _SLICE_COMMANDS: Final = 2000
-_MODULE_ADVICE: Final = "Enable modules with `--modules all`, or in tests with the option modules=all."
-
-
-class _StoppedClock:
-    """No key expires while the files are read."""
-
-    monotonic_ns = staticmethod(SystemClock.monotonic_ns)
-
-    def __init__(self, now_ms: int) -> None:
-        self._now_ms = now_ms
-
-    def unix_ns(self) -> int:
-        return self._now_ms * 1_000_000
 
 
 class SeedReader:
@@ -50,135 +40,191 @@ class SeedReader:
     """
 
     def __init__(
-        self, config: Config, now_ms: int, show_progress: Callable[[str], None] = lambda text: None
+        self,
+        config: Config,
+        now_ms: int,
+        show_progress: Callable[[str], None] = lambda text: None,
+        choices: LoadChoices = LoadChoices(),  # noqa: B008 (It is immutable.)
     ) -> None:
-        self._is_for_cluster = config.flag("cluster-enabled")
+        self._config = config
+        self._now_ms = now_ms
         self._show_progress = show_progress
-        self._server = Server(
-            _standalone(config),
-            asyncio.events.get_running_loop(),
-            clock=_StoppedClock(now_ms),
-            random_source=random.Random(0),
-        )
-        self._server.state.update_time()
-        self._keyspace = self._server.state.keyspace
+        self._choices = choices
+        self._merger = Merger(now_ms)
+        self._loader: Loader | None = None
+        """Has the data of the last file, which is not merged yet."""
+        self._slots: frozenset[int] | None = None
+        """The slots that the last file's node has owned."""
+        self._takes_commands = False
+        """Whether the loader has all data so far, in its final form, so that commands can run on it."""
+        self._notes: list[str] = []
+        self._failures: list[str] = []
         self._expired_count = 0
+        self._left_out: Counter[int] = Counter()
+        """The number of keys in each database that was not chosen."""
 
     async def read(self, paths: Sequence[str]) -> tuple[Seed, str]:
         """Read the files in order. Returns their data, and a summary for the user. Raises SeedError."""
         try:
-            for path in paths:
-                await self._read_file(path)
-            seed = Seed.of(self._server)
-            return seed, printable(self._summary(seed, paths))
+            for number, backup in enumerate(find_backups(paths, self._notes.append)):
+                await self._read_backup(backup, is_first=number == 0)
+            self._merge_loaded()
         finally:
-            for db in self._keyspace.databases:
-                db.clear()  # Only the garbage collector frees a server.
-            self._server.release()
+            self._close_loader()
+        seed = self._merger.take()
+        self._check_databases(seed, ", ".join(paths))
+        return seed, printable(" ".join(self._summary(seed, ", ".join(paths))))
 
-    async def _read_file(self, path: str) -> None:
-        content = _content_of(path)
-        rdb_bytes = 0
-        if _RDB_HEADER.match(content):
-            rdb_bytes = await self._read_rdb(path, content)
-        try:
-            await self._run_commands(path, content[rdb_bytes:])  # An AOF can have both.
-        except LineError as error:
-            place = f"line {error.number} after the RDB data" if rdb_bytes else f"line {error.number}"
-            raise _failure(f"{path}, {place}", self._explained(str(error))) from None
+    async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
+        contents = {path: content_of(path) for path in backup.paths}
+        path = backup.paths[0]
+        content = contents[path]
+        if not backup.is_aof and not content:  # A failed export leaves such a file.
+            raise refusal(path, "the file is empty")
+        if not formats.is_rdb(content):
+            refuse_archive(path, content)
 
-    async def _read_rdb(self, path: str, content: bytes) -> int:
-        """Returns the length of the RDB data."""
-        keyspace = self._keyspace
-        sink = KeyspaceSink(keyspace, drops_expired=True, replaces=True, add_library=self._add_library)
-        reader = RdbReader(content, sink, keyspace.limits, now_ms=keyspace.now_ms, takes_slot_imports=True)
-        try:
-            while not reader.advance(_SLICE_BYTES):
-                await self._pause(f"reading {path} ({100 * reader.position // len(content)} %)")
-        except RdbError as error:
-            cause = "the file ends too early" if error.is_short else error.line or error.message
-            raise _failure(_place_of(path, error), self._explained(cause)) from None
-        self._expired_count += sink.keys_expired + len(reader.empty_keys)
-        return reader.position
+        is_named_aof = is_named_as_aof(path) and formats.has_commands_at(content, 0)
+        if backup.is_aof or is_named_aof or formats.is_aof_preamble(content):
+            await self._read_aof(contents)
+        elif formats.is_rdb(content):
+            await self._read_dump(path, content)
+        elif is_first and await self._looks_like_aof(content):
+            await self._read_aof(contents, is_certain=False)
+        else:
+            await self._run_commands(path, content)
+            return
+        self._slots = backup.slots
+        self._takes_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
 
-    def _add_library(self, code: bytes) -> None:
-        from pyredis_cluster.commands.scripting.scripts import scripting_of
+    async def _looks_like_aof(self, content: bytes) -> bool:
+        server = (await self._loader_with_all_data()).server
+        return formats.is_written_by_server(content, lambda argv: is_about_data(argv, server))
 
-        # The dump of each shard has all libraries.
-        scripting_of(self._server.state).functions.load(code, may_replace=True, timeout_ms=None)
+    async def _read_dump(self, path: str, content: bytes) -> None:
+        time_ms = self._time_for({path: content})
+        end = await self._new_loader(time_ms).load_dump(path, content)
+        if formats.has_commands_at(content, end):
+            self._close_loader()
+            await self._read_aof({path: content})
+        elif end < len(content):
+            self._notes.append(f"Ignored {counted(len(content) - end, 'byte')} after the end of {path}.")
+
+    async def _read_aof(self, contents: dict[str, bytes], *, is_certain: bool = True) -> None:
+        """A server goes on after a failing command. Unless the file `is_certain` to be an AOF, we do not."""
+        name = next(reversed(contents))
+        errors = await self._new_loader(self._time_for(contents)).load_aof(contents)
+        if errors and not is_certain and not self._choices.skip_errors:
+            raise refusal(name, f"{errors[0]}. {advice.SKIP_ERRORS}")
+        self._failures += [f"{name}: {error}" for error in errors]
+
+    def _time_for(self, contents: dict[str, bytes]) -> int:
+        """The Unix time from which the TTLs in these files count."""
+        if not self._choices.fresh_ttls:
+            return self._now_ms
+        path = next(reversed(contents))
+        if (time_ms := formats.saved_at_ms(list(contents.values()))) is not None:
+            return time_ms
+        if (time_ms := modified_ms(path)) is None:
+            self._notes.append(f"{path} does not say when it was saved, so its TTLs count from now.")
+            return self._now_ms
+        date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(time_ms // 1000))
+        self._notes.append(f"{path} does not say when it was saved, so TTLs count from its date, {date}.")
+        return time_ms
 
     async def _run_commands(self, path: str, content: bytes) -> None:
-        with Replay(self._server) as replay:
-            for count, (number, argv) in enumerate(commands_in(content), 1):
-                await replay.run_line(number, argv)
-                if count % _SLICE_COMMANDS == 0:
-                    await self._pause(f"reading {path} (line {number})")
-            replay.finish()
+        def fail(error: LineError) -> None:
+            if not self._choices.skip_errors:
+                cause = f"{str(error).rstrip('.')}. {advice.SKIP_ERRORS}"
+                raise refusal(f"{path}, line {error.number}", cause)
+            self._failures.append(f"{path}, line {error.number}: {error}")
 
-    async def _pause(self, progress: str) -> None:
-        self._show_progress(progress)
-        await asyncio.tasks.sleep(0)
+        loader = await self._loader_with_all_data()
+        try:
+            # The data of the chosen database is in database 0, but the file knows it by its own number.
+            chosen = self._choices.db if self._choices.db and selects_database(content) else 0
+            loader.swap_with_first(chosen)
+            with Replay(loader.server, fail) as replay:
+                for count, (number, argv) in enumerate(commands_in(content, fail), 1):
+                    await replay.run_line(number, argv)
+                    if count % _SLICE_COMMANDS == 0:
+                        self._show_progress(f"reading {path} (line {number})")
+                        await asyncio.tasks.sleep(0)
+                replay.finish()
+        except LineError as error:
+            raise refusal(f"{path}, line {error.number}", str(error)) from None
+        if self._choices.db is not None:
+            self._merge_loaded(chosen)
 
-    def _explained(self, cause: str) -> str:
-        """Add to an error text of the server what the user can do about it."""
-        if "no matching module" in cause or re.match(r"ERR unknown command .\w+\.\w", cause):
-            return f"{cause}. {_MODULE_ADVICE}"
-        if cause.endswith(f"RDB format version {opcodes.REDIS_8_8_VERSION}"):
-            return f"{cause}. Use `--redis-version 8.8`, or in tests the option redis_version=8.8."
-        if "RDB format version" in cause:
-            return f"{cause}. The newest formats that we can read are those of Redis 8.8 and Valkey 9.1."
-        if "DB index is out of range" in cause or "configured to handle more than" in cause:
-            owner = "cluster" if self._is_for_cluster else "server"
-            count = counted(len(self._keyspace.databases), "database")
-            return f"the file uses a database that does not exist here: this {owner} has {count}"
-        return cause
+    async def _loader_with_all_data(self) -> Loader:
+        if self._loader is not None and self._takes_commands:
+            return self._loader
+        loader = self._new_loader(self._now_ms)
+        data = SeededData(self._merger.take(), self._now_ms)
+        try:
+            data.begin_filling(loader.server)
+            while data.fill(loader.server):
+                await asyncio.tasks.sleep(0)
+        except StateError as error:
+            raise refusal("the seed", str(error)) from None
+        self._takes_commands = True
+        return loader
 
-    def _summary(self, seed: Seed, paths: Sequence[str]) -> str:
-        text = f"Loaded {counted(len(seed.keys), 'key')} from {', '.join(paths)}"
-        text += f"; {self._expired_count} had expired."
-        if any(db.had_field_times and not db.expires_fields for db in self._keyspace.databases):
-            text += " Hash fields will not expire, because that needs Redis 7.4 or Valkey 9."
-        return text
+    def _new_loader(self, time_ms: int) -> Loader:
+        self._merge_loaded()
+        self._loader = Loader(self._config, time_ms, self._show_progress, self._notes.append)
+        return self._loader
+
+    def _merge_loaded(self, number: int | None = None) -> None:
+        """Move the loader's data to the merger. `number` is the chosen database, if it has another there."""
+        if self._loader is None:
+            return
+        seed = Seed.of(self._loader.server)
+        self._expired_count += self._loader.expired_count
+        if any(db.had_field_times and not db.expires_fields for db in self._loader.databases):
+            self._notes.append("Hash fields will not expire, because that needs Redis 7.4 or Valkey 9.")
+        slots = self._slots
+        self._close_loader()
+        chosen = self._choices.db if number is None else number
+        if chosen is not None:
+            self._left_out.update(db for db, _ in seed.keys if db != chosen)
+            keys = {(0, key): copy for (db, key), copy in seed.keys.items() if db == chosen}
+            seed = replace(seed, keys=keys)
+        self._merger.add(seed, slots)
+
+    def _close_loader(self) -> None:
+        if self._loader is not None:
+            self._loader.close()
+        self._loader = self._slots = None
+        self._takes_commands = False
+
+    def _check_databases(self, seed: Seed, names: str) -> None:
+        if self._left_out and not seed.keys:
+            others = advice.describe_databases(self._left_out)
+            raise refusal(names, f"database {self._choices.db} has no keys. The data has {others}.")
+        is_cluster = self._config.flag("cluster-enabled")
+        available = self._config.database_count
+        if is_cluster and not self._config.has("cluster-databases"):
+            available = 1
+        key_counts = Counter(db for db, _ in seed.keys)
+        if max(key_counts, default=0) >= available:
+            raise refusal(names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster))
+
+    def _summary(self, seed: Seed, names: str) -> list[str]:
+        lines = [f"Loaded {counted(len(seed.keys), 'key')} from {names}; {self._expired_count} had expired."]
+        if self._expired_count and not self._choices.fresh_ttls:
+            lines.append(advice.FRESH_TTLS)
+        if self._left_out:
+            lines.append(f"Left out {advice.describe_databases(self._left_out)}.")
+        if failures := self._failures:
+            lines.append(f"{counted(len(failures), 'command')} failed. The first: {failures[0].rstrip('.')}.")
+        if keys := self._merger.repeated_keys:
+            count = counted(len(keys), "key")
+            lines.append(f"Kept one copy of {count} that several files have, such as {_shown(keys[0])}.")
+        for name in self._merger.conflicts:
+            lines.append(f"The files define {_shown(name)} differently, and the last one counts.")
+        return list(dict.fromkeys(lines + self._notes))
 
 
-def _content_of(path: str) -> bytes:
-    if Path(path).is_dir() or path.endswith(".aof.manifest"):
-        raise _failure(
-            path, "name the files with the data. For an AOF, name its base file, then its incr files."
-        )
-    try:
-        content = Path(path).read_bytes()
-    except OSError as error:
-        raise _failure(path, error.strerror or str(error)) from None
-    if not content:  # A failed export leaves such a file.
-        raise _failure(path, "the file is empty")
-    return content
-
-
-def _standalone(config: Config) -> Config:
-    """The configuration for a server that accepts the same data for all slots, and writes no file."""
-    databases = config.database_count
-    if config.flag("cluster-enabled") and not config.has("cluster-databases"):
-        databases = 1
-    own = config.copy()
-    own.put("databases", databases)
-    own.put("save", ())
-    for name in ("cluster-enabled", "appendonly"):
-        own.put(name, False)
-    for name in ("maxmemory", "min-replicas-to-write"):
-        own.put(name, 0)
-    own.renamed_commands = []
-    return own
-
-
-def _place_of(path: str, error: RdbError) -> str:
-    parts = [path]
-    if error.offset:
-        parts.append(f"byte {error.offset}")
-    if error.entry is not None:
-        parts.append(f"key {error.entry[0][:100].decode(errors='backslashreplace')!r}")
-    return ", ".join(parts)
-
-
-def _failure(place: str, cause: str) -> SeedError:
-    return SeedError(printable(f"Cannot load {place}: {cause}"))
+def _shown(name: bytes) -> str:
+    return repr(name[:100].decode(errors="backslashreplace"))

@@ -1,11 +1,13 @@
-"""Runs the commands of a seed file, and stops at the first that fails."""
+"""Runs the commands of a text file, and reports those that fail."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.seed import advice
 from pyredis_cluster.deployment.seed.command_file import LineError
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.declarations.command import ADMIN
@@ -26,55 +28,77 @@ _REFUSED: Final = frozenset(
 
 
 class Replay(LocalClient):
-    """The client for one file. Blocking commands return at once, as they do in a transaction."""
+    """The client for one file. Blocking commands return at once, as they do in a transaction.
 
-    def __init__(self, server: Server) -> None:
+    `fail` is called for each command that fails, and may raise an exception.
+    """
+
+    def __init__(self, server: Server, fail: Callable[[LineError], None]) -> None:
         super().__init__(server)
+        self._fail = fail
         self._session.deny_blocking = True
         self._transaction: list[int] = []
         """The line numbers of an open MULTI and of its commands."""
 
     async def run_line(self, number: int, argv: list[bytes]) -> None:
-        """Run the command of a line. Raises LineError."""
+        """Run the command of a line."""
         if argv[0].lower() in _SKIPPED:
             return
-        self._require_data_command(number, argv)
+        if name := _refused_name(argv, self._server):
+            self._fail(LineError(number, f"{name} cannot be part of a seed, which holds only data"))
+            return
         self._send(argv)
         if not self._session.out:  # A long script lets the event loop run.
             await until(lambda: bool(self._session.out), math.inf, "")
         reply = self._receive()
-        if argv[0].lower() == b"exec" and not isinstance(reply, hiredis.ReplyError):
+        is_error = isinstance(reply, hiredis.ReplyError)
+        if argv[0].lower() == b"exec" and not is_error:
             self._check_transaction(number, reply)
-        _require_success(number, reply)
+        elif (error := _error_in(reply)) is not None:
+            self._fail(LineError(number, self._explained(error, argv)))
         if self._session.transaction is None:
             self._transaction.clear()
-        else:
+        elif not is_error:
             self._transaction.append(number)
 
     def finish(self) -> None:
-        """Call this at the end of the file. Raises LineError."""
+        """Call this at the end of the file."""
         if self._transaction:
-            raise LineError(self._transaction[0], "MULTI has no EXEC")
-
-    def _require_data_command(self, number: int, argv: list[bytes]) -> None:
-        entry = self._server.state.table.find(argv)
-        if entry is None:
-            return
-        name = entry.command.name.lower()
-        if entry.command.flags & ADMIN or name in _REFUSED:
-            shown = name.upper().replace("|", " ")
-            raise LineError(number, f"{shown} cannot be part of a seed, which holds only data")
+            self._fail(LineError(self._transaction[0], "MULTI has no EXEC"))
 
     def _check_transaction(self, number: int, replies: list[object] | None) -> None:
         if replies is None:
-            raise LineError(number, "the transaction was aborted, because a watched key has changed")
+            self._fail(LineError(number, "the transaction was aborted, because a watched key has changed"))
+            return
         for queued_at, reply in zip(self._transaction[1:], replies, strict=True):
-            _require_success(queued_at, reply)
+            if (error := _error_in(reply)) is not None:
+                self._fail(LineError(queued_at, error))
+
+    def _explained(self, error: str, argv: list[bytes]) -> str:
+        if error.startswith("ERR unknown command"):
+            return f"{error}. {advice.explain_unknown_command(argv, self._server)}".strip()
+        return error
 
 
-def _require_success(number: int, reply: object) -> None:
+def is_about_data(argv: list[bytes], server: Server) -> bool:
+    """Whether `Replay` would run this command, rather than skip or refuse it."""
+    return argv[0].lower() not in _SKIPPED and not _refused_name(argv, server)
+
+
+def _refused_name(argv: list[bytes], server: Server) -> str | None:
+    entry = server.state.table.find(argv)
+    if entry is None:
+        return None
+    name = entry.command.name.lower()
+    if entry.command.flags & ADMIN or name in _REFUSED:
+        return name.upper().replace("|", " ")
+    return None
+
+
+def _error_in(reply: object) -> str | None:
     """Commands such as TS.MADD report an error for each of their parts."""
     parts = reply if isinstance(reply, list) else [reply]
     for part in parts:
         if isinstance(part, hiredis.ReplyError):
-            raise LineError(number, str(part).strip())
+            return str(part).strip()
+    return None

@@ -74,8 +74,8 @@ async def load_files(server: Server, directory: AofDirectory) -> bool:
         try:
             if not await loaded(server, begin):
                 return False
-        except Exception:
-            raise StartError from None
+        except Exception as error:
+            raise StartError from error
         state.table.reset_statistics()
     server.log.notice(
         f"DB loaded from append only file: {(state.monotonic_ns() - started_ns) / 1e9:.3f} seconds"
@@ -260,7 +260,7 @@ class _FileLoading:
             self._sink,
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
-            takes_slot_imports=server.state.slot_migrations is not None,
+            takes_slot_imports=server.loading.takes_slot_imports,
         )
 
     def _advance_snapshot(self, reader: RdbReader, budget: int) -> bool:
@@ -275,7 +275,7 @@ class _FileLoading:
             advise_modules(self._log, error)
             what = "RDB preamble of the AOF" if self._is_old_style else "RDB base"
             self._log.warning(f"Error reading the {what} file {self._name}, AOF loading aborted")
-            raise StartError from None
+            raise StartError from error
         sink, loading = self._sink, self._server.loading
         skipped = f", empty keys skipped: {len(reader.empty_keys)}" if reader.empty_keys else ""
         self._log.notice(
@@ -309,9 +309,9 @@ class _FileLoading:
             is_known = entry is not None and not entry.subcommands
             what = "Wrong number of arguments for" if is_known else "Unknown command"
             text = f"{what} '{name}' reading the append only file {self._name}"
-            if not is_known and (option := _module_with(request)):
+            if not is_known and (option := module_with(request)):
                 text += f": start Redis with the module that wrote the file (--modules {option})"
-            elif _is_of_any_version(request):
+            elif is_of_any_version(request):
                 text += f": {_OTHER_VERSION}"
             elif is_known:
                 text += ": restore the file from a backup"
@@ -437,7 +437,7 @@ def _has_arity(request: Request, arity: int) -> bool:
     return len(request) == arity if arity > 0 else len(request) >= -arity
 
 
-def _module_with(request: Request) -> str:
+def module_with(request: Request) -> str:
     """The value for `modules` that turns on the command of `request`; empty if no optional module has it."""
     name = request[0].lower()
     return next(
@@ -445,7 +445,7 @@ def _module_with(request: Request) -> str:
     )
 
 
-def _is_of_any_version(request: Request) -> bool:
+def is_of_any_version(request: Request) -> bool:
     """Whether the newest Redis or Valkey has the command of `request`, with this number of arguments."""
     for of in NEWEST:
         command = commands_with(of, optional_modules()).get(request[0].lower())

@@ -137,6 +137,17 @@ class Loading:
         self.keys_expired = 0
         self.replication_note: ReplicationNote | None = None
         """The replication id and offset in the RDB data that was loaded last, or None."""
+        self.keys_empty = 0
+        """How many keys of the RDB data that was loaded last were skipped, as they had no elements."""
+        self.rdb_bytes = 0
+        """The length of the RDB data that was loaded last, without any bytes after its end."""
+        self.ignores_slot_imports = False
+        """Whether a server that cannot continue slot imports accepts data that has some."""
+
+    @property
+    def takes_slot_imports(self) -> bool:
+        """Whether RDB data may contain records of unfinished slot imports."""
+        return self.ignores_slot_imports or self._server.state.slot_migrations is not None
 
     @property
     def is_active(self) -> bool:
@@ -352,7 +363,7 @@ class Loading:
             sink,
             keyspace.limits,
             check_crc=server.config.flag("rdbchecksum") and server.state.debug.checks_checksums,
-            takes_slot_imports=server.state.slot_migrations is not None,
+            takes_slot_imports=self.takes_slot_imports,
             now_ms=0 if is_replica else keyspace.drops_fields_before_ms,
         )
         self.keys_loaded = self.keys_expired = 0
@@ -457,6 +468,8 @@ class Loading:
         )
         self.keys_loaded, self.keys_expired = sink.keys_loaded, sink.keys_expired
         self.replication_note = sink.replication_note
+        self.keys_empty = len(reader.empty_keys)
+        self.rdb_bytes = reader.position
         if self._server.state.slot_migrations is not None:
             self._server.state.slot_migrations.loaded(reader.slot_imports, sink.migration_task)
         if not keeps_libraries:

@@ -17,6 +17,7 @@ from pyredis_cluster.deployment.endpoint import Endpoint, old_connections_of
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.ports import PortReservation
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import SeedError, StartError
@@ -75,6 +76,13 @@ def paths_in(load: SeedFiles | None) -> list[str]:
     return [os.fspath(path) for path in load or ()]
 
 
+def _check_choices(choices: LoadChoices, files: Sequence[str]) -> None:
+    if choices.db is not None and (type(choices.db) is not int or choices.db < 0):
+        raise ValueError(f"`load_db` must be the number of a database, not {choices.db!r}")
+    if choices != LoadChoices() and not files:
+        raise ValueError("`load_db`, `load_fresh_ttls` and `load_skip_errors` need `load`")
+
+
 def _remove(directory: str, owner_id: int) -> None:
     if os.getpid() == owner_id:  # A forked process also runs finalizers when it exits.
         shutil.rmtree(directory, ignore_errors=True)
@@ -101,7 +109,10 @@ class Hosted(ABC, Generic[_NodeT]):
         down_after_ms: int = 0,
         profile: Profile | None = None,
         load: SeedFiles | None = None,
+        load_choices: LoadChoices | None = None,
     ) -> None:
+        if isinstance(seed, str | bytes | os.PathLike | list | tuple):
+            raise TypeError(f"`seed` is a number for random decisions. To start with data, use load={seed!r}")
         if profile is not None and endpoint is not False:
             raise ValueError("`hosted` has an endpoint already, which behaves as that of the service")
         if ports is not None and len(ports) != count:
@@ -111,6 +122,8 @@ class Hosted(ABC, Generic[_NodeT]):
         self._with_bus = with_bus
         self._seed = seed
         self._files_to_load = paths_in(load)
+        self._load_choices = load_choices or LoadChoices()
+        _check_choices(self._load_choices, self._files_to_load)
         self.load_time_ms: int | None = None
         """The Unix time from which the TTLs in `load` count, if that is not the start."""
         self.load_summary = ""
@@ -208,7 +221,7 @@ class Hosted(ABC, Generic[_NodeT]):
 
         clock = self.surroundings.clock
         now_ms = self.load_time_ms or getattr(clock, "data_unix_ns", clock.unix_ns)() // 1_000_000
-        reader = SeedReader(config_of(self.nodes[0]), now_ms)
+        reader = SeedReader(config_of(self.nodes[0]), now_ms, choices=self._load_choices)
         seed, self.load_summary = await reader.read(self._files_to_load)
         self.deployment.seeding = Seeding(seed, keeps_expiry_times=self.load_time_ms is None)
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 from pyredis_cluster.deployment.cluster.slot_migration import owner_of
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.clustered import Clustered
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
@@ -71,7 +72,9 @@ class Cluster(Hosted[ClusterNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
-    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
+    `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
+    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` goes on after failing lines.
 
     With `endpoint=True`, `url` and `client` use one further address, which always leads to a running node,
     even after `replace_node` has replaced them all.
@@ -100,6 +103,9 @@ class Cluster(Hosted[ClusterNode]):
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
         load: SeedFiles | None = None,
+        load_db: int | None = None,
+        load_fresh_ttls: bool = False,
+        load_skip_errors: bool = False,
     ) -> None:
         profile = profile_of(hosted)
         primaries, replicas_per_primary = cluster_counts(primaries, replicas_per_primary, profile)
@@ -121,6 +127,7 @@ class Cluster(Hosted[ClusterNode]):
             endpoint=endpoint,
             profile=profile,
             load=load,
+            load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         self._primary_count = primaries
         self._directives: dict[str, DirectiveValue] = {

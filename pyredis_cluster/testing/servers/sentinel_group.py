@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.replicated import Replicated
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.protocol.words import quote_word
@@ -81,7 +82,9 @@ class SentinelGroup(Hosted[Node]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
-    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
+    `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
+    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` goes on after failing lines.
 
     By default there are two replicas and three sentinels. With `sentinels=0` there are only a primary and its
     replicas. Connect with `primary.client()` then.
@@ -122,6 +125,9 @@ class SentinelGroup(Hosted[Node]):
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
         load: SeedFiles | None = None,
+        load_db: int | None = None,
+        load_fresh_ttls: bool = False,
+        load_skip_errors: bool = False,
     ) -> None:
         if (profile := profile_of(hosted)) is not None:
             profile.shape_among("replicated")
@@ -138,6 +144,7 @@ class SentinelGroup(Hosted[Node]):
             down_after_ms=down_after_ms,
             profile=profile,
             load=load,
+            load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         self.master_name = master_name
         self._replica_count = replicas

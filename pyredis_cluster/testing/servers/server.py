@@ -6,6 +6,7 @@ import os
 from collections.abc import Mapping, Sequence
 
 from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.testing.handles.blocking import BlockingServer
@@ -64,7 +65,9 @@ class Server(Hosted[ServerNode]):
     `redis_version="8.6"` or `valkey_version="9.1"` chooses the server to emulate; the default is Redis 7.2.
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
-    `load` names an RDB file or a file of commands, or a list of them. Each reset returns to their data.
+    `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
+    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` goes on after failing lines.
 
     With `endpoint=True`, `url` names a further port. For one that follows a failover, the server needs a
     replica: `SentinelGroup(replicas=1, sentinels=0, endpoint=True)`.
@@ -90,6 +93,9 @@ class Server(Hosted[ServerNode]):
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
         load: SeedFiles | None = None,
+        load_db: int | None = None,
+        load_fresh_ttls: bool = False,
+        load_skip_errors: bool = False,
     ) -> None:
         profile = profile_of(hosted)
         self._is_cluster = profile is not None and "replicated" not in profile.shapes
@@ -103,6 +109,7 @@ class Server(Hosted[ServerNode]):
             endpoint=endpoint,
             profile=profile,
             load=load,
+            load_choices=LoadChoices(load_db, load_fresh_ttls, load_skip_errors),
         )
         self._directives = with_version(config, redis_version, valkey_version, modules)
         if self._is_cluster:

@@ -1,0 +1,104 @@
+"""Says what the user can do about a file that cannot be loaded."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.module_finder import optional_modules
+from pyredis_cluster.persistence.rdb import opcodes
+
+if TYPE_CHECKING:
+    from pyredis_cluster.persistence.rdb.errors import RdbError
+    from pyredis_cluster.server.server import Server
+
+CHOOSE_DATABASE: Final = "Choose one with `--load-db N`, or in tests with the option load_db=N."
+FRESH_TTLS: Final = (
+    "To count TTLs from the time of the dump, use `--load-fresh-ttls`, or in tests load_fresh_ttls=True."
+)
+SKIP_ERRORS: Final = (
+    "To go on after failing lines, use `--load-skip-errors`, or in tests load_skip_errors=True."
+)
+_ENABLE_MODULES: Final = "Enable modules with `--modules all`, or in tests with the option modules=all."
+_CHOOSE_VERSION: Final = (
+    "Another version has this command: choose it with `--redis-version` or `--valkey-version`, or in tests"
+    " with the option redis_version or valkey_version."
+)
+_PROMPT: Final = re.compile(rb"\S*>|\$|redis-cli")
+_MISSING_MODULE: Final = re.compile(r"no matching module (?:type )?'(.*)'")
+
+
+def place_of(path: str, error: RdbError) -> str:
+    """The file, offset and key of an error."""
+    parts = [path]
+    if error.offset:
+        parts.append(f"byte {error.offset}")
+    if error.entry is not None:
+        parts.append(f"key {error.entry[0][:100].decode(errors='backslashreplace')!r}")
+    return ", ".join(parts)
+
+
+def explain_rdb_error(error: RdbError, server: Server) -> str:
+    """The cause of an error in the RDB data that `server` has read, with advice if there is any."""
+    cause = "the file ends too early" if error.is_short else error.line or error.message
+    if module := _MISSING_MODULE.search(cause):
+        if _is_of_absent_module(module[1], server):
+            return f"{cause}. {_ENABLE_MODULES}"
+        return f"{cause}. We do not emulate that module: save the data on a server without it."
+    if cause.endswith(f"RDB format version {opcodes.REDIS_8_8_VERSION}"):
+        return f"{cause}. Use `--redis-version 8.8`, or in tests the option redis_version=8.8."
+    if "RDB format version" in cause:
+        return f"{cause}. The newest formats that we can read are those of Redis 8.8 and Valkey 9.1."
+    if "configured to handle more than" in cause:
+        return explain_database_number(server)
+    return cause
+
+
+def _is_of_absent_module(name: str, server: Server) -> bool:
+    for module in set(optional_modules()) - set(server.config.optional_modules):
+        kinds = module(server.config, server.state.keyspace).value_loaders()
+        if name in module.auxiliary_names or any(kind.rdb_name == name for kind in kinds):
+            return True
+    return False
+
+
+def explain_database_number(server: Server) -> str:
+    """The cause of an error that `server` has had with the number of a database."""
+    last = len(server.state.keyspace.databases) - 1
+    return f"the file uses a database outside 0 to {last}. For more, raise the directive `databases`."
+
+
+def explain_unknown_command(argv: list[bytes], server: Server) -> str:
+    """Advice for a command that `server` lacks; empty if there is none."""
+    from pyredis_cluster.server.aof.loading import is_of_any_version, module_with
+
+    option = module_with(argv)
+    if option and all(module.option != option for module in server.config.optional_modules):
+        return _ENABLE_MODULES
+    if is_of_any_version(argv):
+        return _CHOOSE_VERSION
+    if _PROMPT.fullmatch(argv[0]):
+        return "Remove the prompt before the command."
+    for character in argv[0].decode(errors="ignore"):
+        if not character.isprintable():
+            return f"Its name contains the invisible character U+{ord(character):04X}."
+    return ""
+
+
+def describe_databases(key_counts: Mapping[int, int]) -> str:
+    """A text such as `3 keys in database 0, 1 key in database 2`."""
+    return ", ".join(
+        f"{counted(key_counts[number], 'key')} in database {number}" for number in sorted(key_counts)
+    )
+
+
+def explain_extra_databases(key_counts: Mapping[int, int], available: int, *, is_cluster: bool) -> str:
+    """The cause and advice if the data has more databases than are `available`."""
+    owner = "cluster" if is_cluster else "server"
+    limit = counted(available, "database")
+    text = f"the data has {describe_databases(key_counts)}, but this {owner} has {limit}."
+    if is_cluster:
+        return f"{text} {CHOOSE_DATABASE} To keep all, use `--standalone`, or in tests a single server."
+    return f"{text} {CHOOSE_DATABASE} To keep all, set the directive `databases` to {max(key_counts) + 1}."

@@ -1,0 +1,98 @@
+"""Reads the user's files, which may be compressed or be pipes. Nothing is ever written to them."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import gzip
+import os
+import re
+import sys
+import zlib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final, NoReturn
+
+from pyredis_cluster.printable import printable
+from pyredis_cluster.server.errors import SeedError
+
+_GZIP: Final = b"\x1f\x8b"
+_OTHER_ARCHIVES: Final = {
+    "zip": (0, b"PK\x03\x04"),
+    "bzip2": (4, b"1AY&SY"),
+    "xz": (0, b"\xfd7zXZ\x00"),
+    "zstd": (0, b"\x28\xb5\x2f\xfd"),
+    "tar": (257, b"ustar\x00"),
+    "GNU tar": (257, b"ustar  \x00"),
+}
+"""The offset and the magic bytes of each format."""
+
+
+def refusal(place: str, cause: str) -> SeedError:
+    """The error for a file, or a place in a file, that cannot be loaded."""
+    return SeedError(printable(f"Cannot load {place}: {cause}"))
+
+
+def content_of(path: str) -> bytes:
+    """Read a file, or standard input for `-`, and undo gzip. Raises SeedError."""
+    try:
+        content = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
+    except OSError as error:
+        raise refusal(path, error.strerror or str(error)) from None
+    if content.startswith(_GZIP):
+        try:
+            return gzip.decompress(content)
+        except (OSError, EOFError, zlib.error) as error:
+            raise refusal(path, f"the gzip file is damaged: {error}") from None
+    return content
+
+
+def refuse_archive(path: str, content: bytes) -> None:
+    """Raise SeedError if `content` is in a format that the user must unpack."""
+    for name, (offset, magic) in _OTHER_ARCHIVES.items():
+        if content.startswith(magic, offset):
+            raise refusal(path, f"this is a {name} file. Unpack it first.")
+
+
+def begins_with_command(path: str) -> bool:
+    """Whether a regular file begins with a command in RESP."""
+    if not os.path.isfile(path):
+        return False
+    with contextlib.suppress(OSError), open(path, "rb") as file:
+        return re.fullmatch(rb"\*\d+\r\n", file.readline(20)) is not None
+    return False
+
+
+def modified_ms(path: str) -> int | None:
+    """The Unix time of the last change of a file; None for a pipe."""
+    return int(1000 * os.path.getmtime(path)) if os.path.isfile(path) else None
+
+
+class ReadOnlyDisk:
+    """A `Disk` that has only the files in `contents`, and changes none.
+
+    A server repairs an AOF by truncating it. This disk only notes the new sizes in `truncated`.
+    """
+
+    def __init__(self) -> None:
+        self.contents: dict[str, bytes] = {}
+        self.truncated: dict[str, int] = {}
+
+    def read(self, path: str) -> bytes:
+        """The content of a file."""
+        return self.contents[path]
+
+    def size(self, path: str) -> int:
+        """The length of a file in bytes."""
+        return len(self.contents[path])
+
+    def truncate(self, path: str, size: int) -> None:
+        """Note that only the first `size` bytes of a file count."""
+        self.truncated[path] = size
+
+    def __getattr__(self, operation: str) -> Callable[..., NoReturn]:
+        return _refuse_operation
+
+
+def _refuse_operation(*arguments: object) -> NoReturn:
+    raise OSError(errno.EROFS, os.strerror(errno.EROFS))

@@ -1,0 +1,69 @@
+"""Tells from the content of a file what kind it is, and when it was saved."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
+from pyredis_cluster.persistence.rdb import opcodes
+from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.persistence.rdb.strings import read_string
+
+_RDB_HEADER: Final = re.compile(rb"REDIS\d{4}|VALKEY\d{3}")
+_RESP: Final = re.compile(rb"(#TS:\d+\r\n)*\*\d+\r\n\$")
+_START_OF_AOF: Final = re.compile(rb"#TS:\d+\r\n|\*2\r\n\$6\r\nSELECT\r\n")
+_TIMESTAMP: Final = re.compile(rb"#TS:(\d{1,12})\r\n\*")
+_SLICE_BYTES: Final = 1 << 20
+
+
+def is_rdb(content: bytes) -> bool:
+    """Whether `content` begins with RDB data."""
+    return _RDB_HEADER.match(content) is not None
+
+
+def is_aof_preamble(content: bytes) -> bool:
+    """Whether the RDB data at the start of `content` says that it is part of an AOF."""
+    fields = _header_fields(content)
+    return b"1" in (fields.get(b"aof-base"), fields.get(b"aof-preamble"))
+
+
+def has_commands_at(content: bytes, position: int) -> bool:
+    """Whether commands in the form of an AOF begin at `position`."""
+    return _RESP.match(content, position) is not None
+
+
+def is_written_by_server(content: bytes, is_about_data: Callable[[list[bytes]], bool]) -> bool:
+    """Whether `content` is an AOF, rather than RESP that a user has made for `redis-cli --pipe`. O(size)."""
+    if not _START_OF_AOF.match(content):
+        return False
+    reader = CommandReader(content)
+    try:
+        while requests := reader.read(_SLICE_BYTES):
+            if not all(map(is_about_data, requests)):
+                return False
+    except AofFormatError:
+        return False
+    return True
+
+
+def saved_at_ms(contents: Sequence[bytes]) -> int | None:
+    """The last Unix time that a dump, or the files of an AOF, have recorded; None if there is none."""
+    times_s = [int(text) for content in contents for text in _TIMESTAMP.findall(content)[-1:]]
+    created = _header_fields(contents[0]).get(b"ctime", b"")
+    if created.isdigit() and len(created) <= 12:
+        times_s.append(int(created))
+    return 1000 * max(times_s) if times_s else None
+
+
+def _header_fields(content: bytes) -> dict[bytes, bytes]:
+    """The auxiliary fields before the first key. Damaged data is left to the loader to report."""
+    fields = {}
+    position = opcodes.HEADER_BYTES
+    with contextlib.suppress(RdbError, IndexError):
+        while is_rdb(content) and content[position] == opcodes.OPCODE_AUX:
+            name, position = read_string(content, position + 1)
+            fields[name], position = read_string(content, position)
+    return fields

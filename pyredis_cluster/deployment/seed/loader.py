@@ -1,0 +1,205 @@
+"""A server that is never started, and only loads the files of a seed.
+
+Dumps and AOFs go through the code that loads them when a server starts, so the result is the same.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final, cast
+
+from pyredis_cluster.deployment.local_client import LocalClient
+from pyredis_cluster.deployment.seed import advice
+from pyredis_cluster.deployment.seed.files import ReadOnlyDisk, refusal
+from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
+from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
+from pyredis_cluster.persistence.rdb.errors import RdbError
+from pyredis_cluster.server.aof.directory import AofDirectory
+from pyredis_cluster.server.errors import SeedError, StartError
+from pyredis_cluster.server.log import Log, write_nowhere
+from pyredis_cluster.server.server import Server
+from pyredis_cluster.server.storage.load_at_start import loaded
+from pyredis_cluster.server.storage.loading import Done, library_adder
+from pyredis_cluster.server.system_clock import SystemClock
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.execution.interfaces.host import Timer
+    from pyredis_cluster.system import Clock, Disk
+
+_LEAST_DATABASES: Final = 256
+"""A file may have more databases than the nodes, because the user can choose one of them."""
+_PROGRESS_MS: Final = 100
+_FAILED_COMMAND: Final = re.compile(r"AOF-loading-client: '-(.*)' after processing the command '(.*)'")
+_HOW_TO_TRUNCATE: Final = re.compile(r": python -c .*")
+
+
+class _StoppedClock:
+    """No key expires while the files are read."""
+
+    monotonic_ns = staticmethod(SystemClock.monotonic_ns)
+
+    def __init__(self, now_ms: int) -> None:
+        self._now_ms = now_ms
+
+    def unix_ns(self) -> int:
+        return self._now_ms * 1_000_000
+
+
+class _Warnings(Log):
+    """A log that only collects the warnings."""
+
+    def __init__(self, clock: Clock) -> None:
+        super().__init__(clock, write_nowhere)
+        self.lines: list[str] = []
+
+    def warning(self, message: str) -> None:
+        self.lines.append(message)
+
+    def failure(self, message: str, error: BaseException) -> None:
+        self.lines.append(f"{message}: {error!r}")
+
+
+class _NamedFiles(AofDirectory):
+    """An AOF whose files may be anywhere: their names are their paths."""
+
+    def path(self, file_name: str) -> str:
+        return file_name
+
+
+class Loader:
+    """Has the version and modules of `config`, and stays at the Unix time `now_ms`. Call `close` at the end.
+
+    `show_progress` often gets a text that says how far it is. `note` gets a sentence for each part of a
+    file that is not loaded.
+    """
+
+    def __init__(
+        self, config: Config, now_ms: int, show_progress: Callable[[str], None], note: Callable[[str], None]
+    ) -> None:
+        self._show_progress = show_progress
+        self._note = note
+        clock = _StoppedClock(now_ms)
+        self._log = _Warnings(clock)
+        self._disk = ReadOnlyDisk()
+        self.server = Server(
+            _standalone(config),
+            asyncio.events.get_running_loop(),
+            log=self._log,
+            clock=clock,
+            random_source=random.Random(0),
+            disk=cast("Disk", self._disk),
+        )
+        self.server.loading.ignores_slot_imports = True
+        self.server.state.update_time()
+        self.databases = self.server.state.keyspace.databases
+        self.expired_count = 0
+
+    def close(self) -> None:
+        """Free the data at once. Only the garbage collector frees a server."""
+        self.server.release()
+        for db in self.databases:
+            db.clear()
+
+    def swap_with_first(self, number: int) -> None:
+        """Exchange the keys of database 0 with those of another database, if that exists."""
+        if 0 < number < len(self.databases):
+            with LocalClient(self.server) as client:
+                client.run("SWAPDB", 0, number)
+
+    async def load_dump(self, path: str, content: bytes) -> int:
+        """Load an RDB file, and return the offset after its end. Raises SeedError."""
+        loading = self.server.loading
+
+        def begin(done: Done) -> None:
+            loading.begin(content, is_replica=False, done=done, add_library=library_adder(self.server.state))
+
+        try:
+            with self._showing_progress(path):
+                await loaded(self.server, begin)
+        except RdbError as error:
+            raise self._rdb_refusal(path, error) from None
+        self._finish()
+        self.expired_count += loading.keys_empty  # Hashes whose fields have all expired.
+        return loading.rdb_bytes
+
+    async def load_aof(self, contents: Mapping[str, bytes]) -> list[str]:
+        """Load the files of an AOF, given by path. Returns the errors of its commands. Raises SeedError."""
+        from pyredis_cluster.server.aof.loading import load_files
+
+        first, *others = contents
+        directory = _NamedFiles(self.server.config, self.server.disk, self._log)
+        increments = [AofFile(path, sequence, INCREMENT) for sequence, path in enumerate(others, 1)]
+        directory.manifest = Manifest(AofFile(first, 1, BASE), increments)
+        self._disk.contents = dict(contents)
+        try:
+            with self._showing_progress(first):
+                await load_files(self.server, directory)
+        except StartError as error:
+            raise self._aof_refusal(first, error) from None
+        finally:
+            self._disk.contents = {}
+        for path, size in self._disk.truncated.items():
+            lost = counted(len(contents[path]) - size, "byte")
+            self._note(f"Left out the incomplete end of {path} ({lost}), as a server does.")
+        self._finish()
+        failures = [found for line in self._log.lines if (found := _FAILED_COMMAND.search(line))]
+        if any(failure[2] == "select" for failure in failures):  # Its keys would be in the wrong database.
+            raise refusal(first, advice.explain_database_number(self.server))
+        return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
+
+    def _finish(self) -> None:
+        """End the loading, and delete the keys and hash fields that a server would now expire."""
+        state = self.server.state
+        state.set_gate(GATE_LOADING, False)
+        count_before = state.keyspace.key_count()
+        for db in self.databases:
+            for key in sorted(db.due_keys()):
+                db.peek(key)
+        self.expired_count = self.server.loading.keys_expired + count_before - state.keyspace.key_count()
+
+    @contextmanager
+    def _showing_progress(self, path: str) -> Iterator[None]:
+        timer: Timer
+
+        def show() -> None:
+            nonlocal timer
+            if percent := self.server.loading.fields().get("loading_loaded_perc"):
+                self._show_progress(f"reading {path} ({float(percent):.0f} %)")
+            timer = self.server.call_later(_PROGRESS_MS, show)
+
+        timer = self.server.call_later(0, show)
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+    def _rdb_refusal(self, path: str, error: RdbError) -> SeedError:
+        return refusal(advice.place_of(path, error), advice.explain_rdb_error(error, self.server))
+
+    def _aof_refusal(self, path: str, error: BaseException) -> SeedError:
+        while error.__cause__ is not None:
+            error = error.__cause__
+        if isinstance(error, RdbError):
+            return self._rdb_refusal(path, error)
+        # The server's command for truncating a file would damage one that is compressed.
+        return refusal(path, _HOW_TO_TRUNCATE.sub("", self._log.lines[-1]))
+
+
+def _standalone(config: Config) -> Config:
+    """The configuration for a server that accepts the same data for all slots, and writes no file."""
+    own = config.copy()
+    own.put("databases", max(config.database_count, config.integer("databases"), _LEAST_DATABASES))
+    own.put("save", ())
+    own.put("propagation-error-behavior", "ignore")
+    for name in ("cluster-enabled", "appendonly"):
+        own.put(name, False)
+    for name in ("maxmemory", "min-replicas-to-write", "key-load-delay"):
+        own.put(name, 0)
+    own.renamed_commands = []
+    return own

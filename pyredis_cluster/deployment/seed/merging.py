@@ -1,0 +1,76 @@
+"""Merges the data of several shards into one seed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from pyredis_cluster.deployment.data.undo_log import Copy, Location
+from pyredis_cluster.deployment.seed.content import Seed
+from pyredis_cluster.protocol.numbers import INT64_MAX
+from pyredis_cluster.protocol.slots import key_slot
+
+_LIBRARY_NAME: Final = re.compile(rb"\sname=(\S+)", re.IGNORECASE)
+
+
+class Merger:
+    """Collects seeds, whose TTLs then count from `time_ms`. Later data replaces earlier data of that name."""
+
+    def __init__(self, time_ms: int) -> None:
+        self._time_ms = time_ms
+        self._keys: dict[Location, Copy] = {}
+        self._functions: dict[bytes, bytes] = {}
+        self._scripts: set[bytes] = set()
+        self._of_modules: dict[tuple[bytes, ...], Sequence[list[bytes]]] = {}
+        self.repeated_keys: list[bytes] = []
+        """The keys of which a copy was dropped."""
+        self.conflicts: list[bytes] = []
+        """The names of libraries and indexes of which a different definition was dropped."""
+
+    def add(self, seed: Seed, slots: frozenset[int] | None = None) -> None:
+        """Add the data of a shard. If its `slots` are known, only keys in them replace others. O(keys)."""
+        keys = dict(seed.keys)
+        if delay_ms := self._time_ms - seed.time_ms:
+            keys = {location: _delayed(copy, delay_ms) for location, copy in keys.items()}
+        for location in sorted(keys.keys() & self._keys.keys()):
+            self.repeated_keys.append(location[1])
+            if slots is not None and key_slot(location[1]) not in slots:
+                del keys[location]
+        self._keys.update(keys)
+        self._scripts.update(seed.scripts)
+        for code in seed.functions:
+            found = _LIBRARY_NAME.search(code)
+            name = found[1] if found else code
+            if self._functions.get(name, code) != code:
+                self.conflicts.append(name)
+            self._functions[name] = code
+        for subject, requests in _by_subject(seed.of_modules).items():
+            if self._of_modules.get(subject, requests) != requests:
+                self.conflicts.append(subject[-1])
+            self._of_modules[subject] = requests
+
+    def take(self) -> Seed:
+        """Return the merged data, and begin anew."""
+        of_modules = [request for requests in self._of_modules.values() for request in requests]
+        seed = Seed(
+            self._keys, self._time_ms, list(self._functions.values()), sorted(self._scripts), of_modules
+        )
+        self._keys, self._functions, self._scripts, self._of_modules = {}, {}, set(), {}
+        return seed
+
+
+def _delayed(copy: Copy, delay_ms: int) -> Copy:
+    if not isinstance(copy.content, bytes):
+        copy = copy._replace(content=copy.content.shifted(delay_ms))
+    if copy.expires_ms is not None:
+        copy = copy._replace(expires_ms=min(copy.expires_ms + delay_ms, INT64_MAX))
+    return copy
+
+
+def _by_subject(requests: Sequence[list[bytes]]) -> dict[tuple[bytes, ...], list[list[bytes]]]:
+    """Group the requests of modules by their command and the name that follows it, such as an index's."""
+    groups: dict[tuple[bytes, ...], list[list[bytes]]] = {}
+    for request in requests:
+        groups.setdefault(tuple(request[:2]), []).append(request)
+    return groups

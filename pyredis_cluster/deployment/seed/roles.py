@@ -1,0 +1,90 @@
+"""Finds out from the nodes' own files which folders of a deployment hold its current data."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+_UP_FILE: Final = "cluster.json"
+"""Marks the directory of `up --dir`, which has a folder for each port."""
+_MYSELF: Final = re.compile(r"^(\w{40}) \S+ (myself\S*) (\S+) \d+ \d+ (\d+) \S+(.*)", re.MULTILINE)
+_SLOTS: Final = re.compile(r" (\d{1,5})(?:-(\d{1,5}))?\b")
+_REPLICA_OF: Final = re.compile(r"^(?:replicaof|slaveof) +\S+ +\"?(\d+)", re.MULTILINE | re.IGNORECASE)
+_MONITOR: Final = re.compile(r"^sentinel monitor .+ (\d+) \d+\s*$", re.MULTILINE)
+_EPOCH: Final = re.compile(r"^sentinel config-epoch .+ (\d+)\s*$", re.MULTILINE)
+
+
+@dataclass(frozen=True, slots=True)
+class _ClusterNode:
+    folder: Path
+    shard: str
+    """The id of the primary."""
+    is_replica: bool
+    epoch: int
+    slots: frozenset[int]
+
+
+def is_directory_of_up(root: Path) -> bool:
+    """Whether `up --dir` has used this directory."""
+    return (root / _UP_FILE).is_file()
+
+
+def current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, frozenset[int] | None]:
+    """One of the data `folders` in `root` for each shard, with the slots that it owns, if they are known.
+
+    That is the primary's folder. A replica stands in for a primary whose data is missing. Raises OSError.
+    """
+    nodes = [node for folder in folders if (node := _cluster_node(folder))]
+    if nodes:
+        known = {node.folder for node in nodes}
+        return {folder: None for folder in folders if folder not in known} | _shards(nodes)
+    primaries = [folder for folder in folders if not _REPLICA_OF.search(_configuration(folder))]
+    monitored = [folder for folder in folders if folder.name == _monitored_port(root)]
+    chosen = monitored or primaries or folders
+    return dict.fromkeys(chosen[:1] if is_directory_of_up(root) else chosen)
+
+
+def _configuration(folder: Path) -> str:
+    return "\n".join(path.read_text("latin-1") for path in sorted(folder.glob("*.conf")) if path.is_file())
+
+
+def _cluster_node(folder: Path) -> _ClusterNode | None:
+    line = _MYSELF.search(_configuration(folder))
+    if line is None:
+        return None
+    node_id, flags, primary_id, epoch, ranges = line.groups()
+    slots: set[int] = set()
+    for first, last in _SLOTS.findall(ranges):
+        slots.update(range(int(first), int(last or first) + 1))
+    is_replica = "slave" in flags
+    return _ClusterNode(
+        folder, primary_id if is_replica else node_id, is_replica, int(epoch), frozenset(slots)
+    )
+
+
+def _shards(nodes: Sequence[_ClusterNode]) -> dict[Path, frozenset[int] | None]:
+    chosen: dict[Path, frozenset[int] | None] = {}
+    shards: set[str] = set()
+    claimed: set[int] = set()
+    for node in sorted(nodes, key=lambda node: (node.is_replica, -node.epoch)):
+        # A primary that was down during a failover still claims its slots, but with an older epoch.
+        was_replaced = bool(node.slots) and node.slots <= claimed
+        if node.shard not in shards and not was_replaced:
+            chosen[node.folder] = node.slots - claimed
+        shards.add(node.shard)
+        claimed |= node.slots
+    return dict(sorted(chosen.items()))
+
+
+def _monitored_port(root: Path) -> str | None:
+    """The port of the primary that the sentinels in `root` have agreed on last."""
+    views = []
+    for folder in root.iterdir():
+        text = _configuration(folder)
+        if monitor := _MONITOR.search(text):
+            epoch = _EPOCH.search(text)
+            views.append((int(epoch[1]) if epoch else 0, monitor[1]))
+    return max(views)[1] if views else None
