@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import os
 import shutil
 import socket
@@ -13,7 +14,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-_LSOF_LIMIT_S = 3.0
+_TOOL_LIMIT_S = 3.0
+_OWN_PROGRAMS = ("pyredis-cluster", "pyredis_cluster")
+_NODE_PROGRAM = "pyredis_cluster.cli.up.node"
 _LISTENING = "0A"
 _AIRPLAY_PORTS = (5000, 7000)
 _FIRST_PORT_FOR_ALL = 1024
@@ -142,21 +145,61 @@ def _name_of(process: Path) -> str:
     return " ".join(names if names[0].startswith("python") else names[:1])
 
 
-def _ask_lsof(port: int) -> Owner | None:
-    lsof = shutil.which("lsof")
-    if lsof is None:
+def own_program(pid: int) -> Owner | None:
+    """This process if it runs `pyredis-cluster`, or else None. For a node of --processes, its parent."""
+    parent_pid, words = _parent_and_words(pid)
+    program, *arguments = _without_python(words) or [""]
+    if program == _NODE_PROGRAM:
+        return own_program(parent_pid)
+    if program not in _OWN_PROGRAMS:
         return None
+    if _parent_and_words(parent_pid)[1] == words:  # A forked node has the command line of its parent.
+        pid = parent_pid
+    if arguments and arguments[0] in ("up", "run"):
+        return Owner(pid, f"`pyredis-cluster {arguments[0]}`")
+    return Owner(pid, "`pyredis-cluster`")
+
+
+def _without_python(words: list[str]) -> list[str]:
+    """A command line from the name of its script or module on. All words are reduced to base names."""
+    names = [os.path.basename(word) for word in words]
+    if names and names[0].lower().startswith(("python", "pypy")):
+        return list(itertools.dropwhile(lambda name: name.startswith("-"), names[1:]))
+    return names
+
+
+def _parent_and_words(pid: int) -> tuple[int, list[str]]:
+    """The id of a process's parent, and its own command line; 0 and no words if the system does not say."""
+    process = Path("/proc", str(pid))
     try:
-        found = subprocess.run(
-            [lsof, "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc"],
+        # The fields after the name in parentheses begin with the state and the parent.
+        parent_pid = int((process / "stat").read_bytes().rpartition(b")")[2].split()[1])
+        return parent_pid, os.fsdecode((process / "cmdline").read_bytes()).split("\0")
+    except OSError:
+        fields = _output_of("ps", "-ww", "-o", "ppid=", "-o", "args=", "-p", str(pid)).split()
+        return (int(fields[0]), fields[1:]) if fields and fields[0].isdecimal() else (0, [])
+
+
+def _ask_lsof(port: int) -> Owner | None:
+    found = _output_of("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-Fpc")
+    fields = {line[0]: line[1:] for line in reversed(found.splitlines()) if line}
+    return Owner(int(fields["p"]), fields.get("c", "")) if fields.get("p", "").isdecimal() else None
+
+
+def _output_of(tool: str, *arguments: str) -> str:
+    """Run a tool of the system and return its output, which is empty if the tool is missing or hangs."""
+    path = shutil.which(tool)
+    if path is None:
+        return ""
+    try:
+        return subprocess.run(
+            [path, *arguments],
             capture_output=True,
             text=True,
             errors="replace",
-            timeout=_LSOF_LIMIT_S,
+            timeout=_TOOL_LIMIT_S,
             stdin=subprocess.DEVNULL,
             check=False,
         ).stdout
     except (OSError, subprocess.TimeoutExpired):
-        return None
-    fields = {line[0]: line[1:] for line in reversed(found.splitlines()) if line}
-    return Owner(int(fields["p"]), fields.get("c", "")) if fields.get("p", "").isdecimal() else None
+        return ""

@@ -117,7 +117,9 @@ WEB_ROOMS = (
 UP_ROOMS = (
     ("arguments", "run"),
     ("with_page",),
-    ("detaching", "hosting"),
+    ("hosting",),
+    ("own_ports",),
+    ("detaching",),
     ("processes",),
     ("launch",),
     ("local", "node"),

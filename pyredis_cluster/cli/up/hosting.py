@@ -283,6 +283,7 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
     """The message for a failed start: the ports that are taken, or `failure` if all ports are free."""
     # Imported here, because only a failed start needs it.
     from pyredis_cluster.cli.taken_ports import describe_taken, taken
+    from pyredis_cluster.cli.up.own_ports import describe_own
 
     shape = options.shape
     ports = list(shape.ports)
@@ -297,7 +298,10 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
             remedy = "`--sentinel-port N` names other ports for the sentinels."
         if remembered(options.directory) is not None:
             remedy = f"The nodes in {options.directory} need the ports of their last start."
-        return f"{describe_taken(missing, bus_ports, host)}\nNothing was started. {remedy}"
+        texts, foreign = describe_own(missing)
+        if foreign:
+            texts.append(describe_taken(foreign, bus_ports, host))
+        return "\n".join([*texts, f"Nothing was started. {remedy}"])
     if "not ready" in failure or "become ready" in failure:
         failure = "\n".join([failure, *foreign_addresses(options)])
     if options.directory is not None and not options.load:
