@@ -148,7 +148,8 @@ def down(name: str) -> int:
     """Stop a cluster that was started with `up --detach`.
 
     Without NAME, stops the cluster that was started from the current directory. If you started it with
-    `up --dir`, its data is saved first. The exit code is 0 even if no cluster is running.
+    `up --dir`, its data is saved first, and the exit code is 1 if that fails. The exit code is 0 if no
+    cluster is running.
     """
     from pyredis_cluster.cli.up import detaching
 

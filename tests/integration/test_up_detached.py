@@ -10,13 +10,15 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 import redis
 
+from pyredis_cluster.cli.up import own_ports
 from pyredis_cluster.cli.up.home import HOME_VARIABLE, Home, all_detached
-from tests.support.program import LIMIT_S, wait_until
+from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 
 KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
@@ -100,7 +102,9 @@ def test_down_signals_nobody_after_a_crash(call: Call, tmp_path: Path) -> None:
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as stranger:
         ready = home.path / "ready.json"
         ready.write_text(json.dumps(json.loads(ready.read_text()) | {"pid": stranger.pid}))
-        assert call("down", "old").stderr == "No cluster named old is running.\n"
+        done = call("down", "old")
+        assert done.returncode == 0
+        assert done.stderr.startswith("No cluster named old is running.\nThe last one did not end cleanly.")
         stranger.communicate(b"\n")
     assert stranger.returncode == 0
     assert call(*DETACH, "--standalone", "--name", "old").stderr == ""
@@ -157,8 +161,86 @@ def test_down_does_not_lose_data_that_cannot_be_saved(call: Call, tmp_path: Path
         True,
         True,
     )
-    assert "unsaved data is lost" in call("down").stdout
+    second = call("down")
+    assert (second.returncode, "unsaved data is lost" in second.stderr) == (1, True)
     assert not listens(node["port"])
+
+
+def test_a_second_down_saves_once_the_cause_is_removed(call: Call, tmp_path: Path) -> None:
+    told = json.loads(call(*DETACH, "--replicas", "0", "--processes", "--dir", "kept", "--json").stdout)
+    with redis.from_url(told["url"]) as client:
+        client.set("b", "precious")
+    snapshots = [tmp_path / "project/kept" / str(node["port"]) / "dump.rdb" for node in told["nodes"][:2]]
+    for snapshot in snapshots:
+        snapshot.mkdir()
+    first = call("down")
+    assert (first.returncode, first.stderr.count("cannot save its data")) == (1, 2)
+    for snapshot in snapshots:
+        snapshot.rmdir()
+    assert call("down").returncode == 0
+    assert b"precious" in snapshots[0].read_bytes()
+
+
+@pytest.mark.parametrize("way", [(), ("--processes",)], ids=["one", "processes"])
+def test_down_fails_if_the_saving_process_dies(call: Call, tmp_path: Path, way: tuple[str, ...]) -> None:
+    [node] = json.loads(call(*DETACH, "--standalone", "--dir", "kept", "--json", *way).stdout)["nodes"]
+    with redis.from_url(node["url"]) as client:
+        client.mset(dict.fromkeys(range(100), "value"))
+        client.config_set("rdb-key-save-delay", 400_000)
+    with ThreadPoolExecutor() as pool:
+        down = pool.submit(call, "down")
+        wait_until(lambda: any(tmp_path.glob("project/kept/*/temp-*.rdb")))
+        os.kill(node["pid"], KILL)
+    assert (down.result().returncode, "may be lost" in down.result().stderr) == (1, True)
+
+
+@pytest.mark.parametrize(("role", "exit_code"), [("primary", 1), ("replica", 0)])
+def test_down_fails_if_a_dead_node_leaves_no_primary(call: Call, role: str, exit_code: int) -> None:
+    options = ("--standalone", "--replicas", "1", "--processes", "--dir", "kept", "--name", "pair", "--json")
+    [node] = [each for each in json.loads(call(*DETACH, *options).stdout)["nodes"] if each["role"] == role]
+    os.kill(node["pid"], KILL)
+    wait_until(lambda: "has ended" in Home.of("pair").log.read_text())
+    assert call("down", "pair").returncode == exit_code
+
+
+def test_a_taken_port_names_the_detached_cluster(call: Call, tmp_path: Path) -> None:
+    port = json.loads(call(*DETACH, "--replicas", "0", "--processes", "--json").stdout)["nodes"][0]["port"]
+    failed = call("up", "--replicas", "0", "--port", str(port), directory="other")
+    assert failed.stderr.splitlines()[:2] == [
+        f"Port {port} is taken by the cluster that was detached in {tmp_path / 'project'},"
+        " along with 5 more of the ports.",
+        "`pyredis-cluster down` in that directory stops it.",
+    ]
+    assert call("down").returncode == 0
+
+
+@pytest.mark.parametrize("shows_owners", [True, False])
+def test_a_named_cluster_is_found_by_its_process_or_ports(call, monkeypatch, shows_owners):
+    told = json.loads(call(*DETACH, "--sentinels", "1", "--replicas", "0", "--name", "demo", "--json").stdout)
+    port = told["sentinels"][0]["port"]
+    if not shows_owners:
+        monkeypatch.setattr(own_ports, "owner_of", lambda port: None)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        foreign = server.getsockname()[1]
+        assert own_ports.describe_own([port, foreign]) == (
+            [f"Port {port} is taken by the detached cluster demo.\n`pyredis-cluster down demo` stops it."],
+            [foreign],
+        )
+    assert call("down", "demo").returncode == 0
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems may hide the owner of a port")
+@pytest.mark.parametrize(
+    "way", [(), ("--processes",), ("--processes", "--requirepass", "x")], ids=["one", "forked", "spawned"]
+)
+def test_a_taken_port_names_the_foreground_up(tmp_path: Path, way: tuple[str, ...]) -> None:
+    words = ("up", "--standalone", "--port", "auto", "--json", *way)
+    with started(our_program(), *words, directory=tmp_path) as process:
+        process.wait_for("\n")
+        port = json.loads(process.text())["nodes"][0]["port"]
+        [text], _ = own_ports.describe_own([port])
+        assert text.startswith(f"Port {port} is taken by `pyredis-cluster up` (pid {process.process.pid}).\n")
+        assert "Ctrl-C" in text
 
 
 def test_a_failed_start_says_why(call: Call) -> None:

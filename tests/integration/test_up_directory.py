@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import signal
+import sys
 from pathlib import Path
 
 import pytest
@@ -119,12 +120,51 @@ def test_a_second_signal_ends_nodes_that_cannot_save(
             client.call("SET", "k", "v")
             shutil.rmtree(tmp_path / "kept")
             process.signal(signal.SIGINT)
-            process.wait_for(
-                "cannot save its data, so it keeps running. Press Ctrl-C again to stop without saving."
-            )
+            process.wait_for("cannot save its data, so it keeps running.")
             process.wait_for("No such file or directory")
             assert client.call("GET", "k") == b"$1\r\nv\r\n"
         assert end(process, signal.SIGTERM) == 1
+        assert "has stopped: unsaved data is lost" in process.text()
+
+
+@pytest.mark.parametrize(
+    ("processes", "number"), [((), signal.SIGINT), ((), signal.SIGTERM), (("--processes",), signal.SIGINT)]
+)
+def test_a_second_signal_saves_once_the_cause_is_removed(tmp_path, port, processes, number):
+    snapshot = tmp_path / "kept" / str(port) / "dump.rdb"
+    with up(tmp_path, "--port", str(port), "--standalone", *processes) as process, RawClient(port) as client:
+        client.call("SET", "k", "precious")
+        snapshot.mkdir()
+        process.signal(signal.SIGINT)
+        process.wait_for("press Ctrl-C again")
+        snapshot.rmdir()
+        assert end(process, number) == 0
+    assert b"precious" in snapshot.read_bytes()
+
+
+def test_a_forced_stop_that_cannot_save_exits_with_1(tmp_path, port):
+    with up(tmp_path, "--port", str(port), "--standalone", "--shutdown-on-sigterm", "force") as process:
+        (tmp_path / "kept" / str(port) / "dump.rdb").mkdir()
+        assert end(process, signal.SIGTERM) == 1
+        assert "has stopped: unsaved data is lost" in process.text()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs prlimit")
+def test_a_node_keeps_running_while_its_aof_lacks_a_write(tmp_path, port):
+    import resource
+
+    with up(tmp_path, "--port", str(port), "--standalone", "--appendonly", "yes") as process:
+        pid = process.told["nodes"][0]["pid"]
+        limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (100_000, limits[1]))
+        with RawClient(port) as client:
+            assert client.call("SET", "k", "v" * 200_000) == b"+OK\r\n"
+        process.signal(signal.SIGTERM)
+        process.wait_for("so it keeps running.\n  Error writing to the AOF file")
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, limits)
+        assert end(process, signal.SIGTERM) == 0
+    with up(tmp_path), RawClient(port) as client:
+        assert client.call("STRLEN", "k") == b":200000\r\n"
 
 
 @pytest.fixture

@@ -83,4 +83,5 @@ def test_a_cluster_that_a_release_has_detached(
             assert (again.returncode, again.stdout) == (0, stored["table"] + "\n"), again.stderr
             down = stack.enter_context(subprocess.Popen([*our_program().argv, "down", "kept"]))
             wait_until(home.stop.exists)
+            home.clear()
         assert down.wait(LIMIT_S) == 0

@@ -23,6 +23,7 @@ _ANSWER_S: Final = 30.0
 _DESCRIPTOR: Final = re.compile(r"/(?:dev|proc/self)/fd/(\d+)")
 _PROGRESS: Final = ("Starting", "Saving")
 """The first words of the lines that show progress."""
+_MAY_BE_LOST: Final = "Changes since its last save may be lost."
 
 
 @contextlib.contextmanager
@@ -103,7 +104,7 @@ def _inputs_for(files: Sequence[str]) -> dict[str, Any]:
 def down(name: str) -> int:
     """End a detached cluster, and wait until its ports are free. Returns the exit code.
 
-    Raises UpError.
+    Raises UpError, also if the cluster ends without having saved its data.
     """
     home = Home.of(name)
     home.wait_until_restored()
@@ -119,6 +120,8 @@ def down(name: str) -> int:
         ]
         which = f"named {name}" if name else "that was started from this directory"
         complain("\n".join([f"No cluster {which} is running." + (" These are:" if others else ""), *others]))
+        if home.has_left_data_unsaved():
+            complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
     with home.turn():
         cluster, output = home.find(), _Output(home, len(_log(home)))
@@ -136,8 +139,10 @@ def down(name: str) -> int:
                 )
             output.show_progress()
             time.sleep(POLL_S)
+        output.show_progress()
+        if home.has_left_data_unsaved():
+            raise UpError(f"{output.rest()}\nThe cluster has ended, but not cleanly. {_MAY_BE_LOST}".lstrip())
         home.clear()
-    output.show_progress()
     print(output.rest() or "The cluster has ended.")
     return 0
 

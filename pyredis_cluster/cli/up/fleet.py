@@ -18,7 +18,7 @@ from pyredis_cluster.cli.up.member import UpNode
 from pyredis_cluster.cli.up.obstacles import NotReadyError, StartWatch, Status
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
 from pyredis_cluster.cli.up.progress import StartProgress, StopProgress
-from pyredis_cluster.cli.up.report import NodeReport, cannot_save, complain, saving
+from pyredis_cluster.cli.up.report import NodeReport, complain, saving
 from pyredis_cluster.cli.up.sentinels import found_group
 from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
 from pyredis_cluster.deployment.control.operations import Operations
@@ -68,6 +68,9 @@ class Fleet(Place[Any]):
         self.is_stopped = False
         self.goes_on = False
         """Whether a node still runs after `stop` because it cannot save its data."""
+        self._refusals: list[str] = []
+        """The messages of such nodes, while others are still saving."""
+        self._is_data_lost = False
         self.reports: list[NodeReport] = []
         """The role and slots that each node had at the start."""
         self._is_starting = True
@@ -86,7 +89,7 @@ class Fleet(Place[Any]):
 
     @abstractmethod
     def _end_all(self, signal_name: str, force: bool) -> None:
-        """Begin to end all nodes by `_shut_down`."""
+        """Begin to end all nodes by `_shut_down`. Call `_report_refusals` after the last one."""
 
     def kill(self) -> None:
         """End the nodes at once, without saving, if they would outlive this process."""
@@ -203,9 +206,11 @@ class Fleet(Place[Any]):
     def stop(self, signal_name: str = "", *, force: bool = False) -> None:
         """Save the data and end all nodes, as `shutdown-on-sigint` or `-sigterm` says for that signal.
 
-        A node that cannot save its data keeps running, and a message says so, unless `force` is set.
+        A node that cannot save its data keeps running, and a message says so, unless `force` is set. Once
+        `goes_on` is set, another call tries again.
         """
         self.is_stopped = True
+        self.goes_on = False
         self.deployment.end()
         self.timeline.listeners.clear()
         self._end_all(signal_name, force)
@@ -243,11 +248,24 @@ class Fleet(Place[Any]):
 
     async def _shut_down(self, node: Any, signal_name: str, force: bool) -> bool:
         """End a node. Returns False if it keeps running, because it cannot save its data."""
-        if (warnings := await node.call(UpNode.shut_down, signal_name, force)) is not None:
-            self.goes_on = True
+        failure = await node.call(UpNode.shut_down, signal_name, force)
+        if failure is None:
+            return True
+        if failure.goes_on:
+            self._refusals.append(failure.text)
+            return False
+        self._is_data_lost = True
+        complain(failure.text)
+        return True
+
+    def _report_refusals(self) -> None:
+        """Say which nodes keep running. Their advice to try again holds only after the others have saved."""
+        if self._refusals:
             self._end_progress()
-            complain(cannot_save(node.host, node.port, warnings))
-        return warnings is None
+            text = "\n".join(self._refusals)
+            self._refusals.clear()
+            self.goes_on = True
+            complain(text)
 
     async def wait_until_stopped(self) -> int:
         """Wait until the last node has ended, and FAULT will start none again. Returns the exit code."""
@@ -267,4 +285,4 @@ class Fleet(Place[Any]):
             for plan in self._plans:  # The next start may use other ports.
                 with contextlib.suppress(OSError):
                     os.truncate(node_config(self.options, plan).path("cluster-config-file"), 0)
-        return int(any(codes) and not self.is_stopped)
+        return int(self._is_data_lost or (any(codes) and not self.is_stopped))

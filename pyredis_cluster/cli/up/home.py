@@ -4,6 +4,9 @@ No process id is trusted and no signal is sent. The cluster's process holds the 
 system frees however that process ends. It looks for the file `stop`, which `down` creates. The lock `turn`
 lets only one program at a time start or end the cluster. While the cluster runs, it restores those of its
 files that are deleted or damaged.
+
+The process deletes `ready.json` only when it ends cleanly. If that file outlives it, data may be lost. This
+needs no space on the disk, and holds for the processes of earlier releases, too.
 """
 
 from __future__ import annotations
@@ -27,6 +30,7 @@ from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 HOME_VARIABLE: Final = "PYREDIS_CLUSTER_HOME"
 POLL_S: Final = 0.05
 _RESTORING_S: Final = 1.0
+_DELETING_S: Final = 1.0
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}", re.IGNORECASE)
 
 
@@ -87,16 +91,26 @@ class Home:
 
     @contextlib.contextmanager
     def occupied(self) -> Iterator[None]:
-        """Mark the cluster as running during the block. This is for its own process."""
+        """Mark the cluster as running during the block. This is for its own process.
+
+        The block calls `record_clean_end` if it has lost no data.
+        """
         self._held = self._wait_for_lock("running"), self._running.stat()
         with contextlib.suppress(FileNotFoundError):
             self._contents[self.options] = self.options.read_bytes()
         try:
             yield
         finally:
-            if self._is_own():
-                self.clear()
             self._held[0].close()
+
+    def record_clean_end(self) -> None:
+        """Delete the files of the cluster, unless another has its place. This is for its own process."""
+        end_s = time.monotonic() + _DELETING_S
+        while self._is_own():
+            self.clear()
+            if not self._ready.exists() or time.monotonic() > end_s:
+                return
+            time.sleep(POLL_S)
 
     def _is_own(self) -> bool:
         try:
@@ -162,6 +176,11 @@ class Home:
     def find(self) -> Detached | None:
         """The cluster, if it runs and has become ready."""
         return self._published() if self.is_occupied() else None
+
+    def has_left_data_unsaved(self) -> bool:
+        """Whether the last cluster had a directory for its data, and has ended, but not cleanly."""
+        cluster = None if self.is_occupied() else self._published()
+        return cluster is not None and cluster.told.get("directory") is not None
 
     def unlocked(self) -> Detached | None:
         """The cluster, if its lock file was deleted, so that nobody can tell whether it still runs."""

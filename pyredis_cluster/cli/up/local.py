@@ -97,3 +97,4 @@ class LocalFleet(Fleet):
         for group in at_once(self._in_order_of_ending()):
             for node in group:
                 at_once(self._shut_down(node, signal_name, force))
+        self._report_refusals()

@@ -6,7 +6,7 @@ import contextlib
 import os
 import shutil
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.up.data import UpServer
 from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
@@ -20,7 +20,7 @@ from pyredis_cluster.cli.up.options import (
     profile_of,
 )
 from pyredis_cluster.cli.up.progress import work_of
-from pyredis_cluster.cli.up.report import NodeReport, report_of
+from pyredis_cluster.cli.up.report import NodeReport, cannot_save, not_saved, report_of
 from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, state_of
@@ -32,6 +32,13 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Timeline
     from pyredis_cluster.server.log import Log
     from pyredis_cluster.system import Clock
+
+
+class SaveFailure(NamedTuple):
+    """The message for a node that could not save its data at a shutdown, and whether it keeps running."""
+
+    text: str
+    goes_on: bool
 
 
 class UpNode(LocalNode):
@@ -131,8 +138,8 @@ class UpNode(LocalNode):
         assert isinstance(self.server, UpServer)
         return report_of(self.server, self.server.inherited)
 
-    def shut_down(self, signal_name: str = "", force: bool = False) -> list[str] | None:
-        """Save the data and end the server. If it goes on because it cannot save, returns its warnings."""
+    def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
+        """Save the data and end the server. If it cannot save, it goes on unless the shutdown is forced."""
         self._stay_down()
         self.report_to(None)
         if not self.is_up:
@@ -142,11 +149,24 @@ class UpNode(LocalNode):
             self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
         self._warnings.take()
         save, is_forced = shutdown_options(self.server.config, signal_name, keeps=keeps)
-        return (
-            None
-            if self.server.shutdown(save=save, now=True, force=force or is_forced)
-            else self._warnings.take()
-        )
+        return self._save_and_end(save, force=force or is_forced)
+
+    def _save_and_end(self, save: bool | None, *, force: bool) -> SaveFailure | None:
+        server = self.server
+        # Redis exits even if its AOF lacks some writes, which the next start would then miss.
+        aof_error = None if save is False else server.append_only.write_buffered()
+        if aof_error is not None:
+            reasons = [f"Error writing to the AOF file: {aof_error.strerror}"]
+        # A save is not forced at first, because that would hide its failure.
+        elif server.shutdown(save=save, now=True, force=force and save is False):
+            return None
+        else:
+            reasons = self._warnings.take()
+            save = False
+        if not force:
+            return SaveFailure(cannot_save(self.host, self.port, reasons), goes_on=True)
+        server.shutdown(save=save, now=True, force=True)
+        return SaveFailure(not_saved(self.host, self.port, reasons), goes_on=False)
 
 
 def start_failure(host: str, port: int, warnings: list[str]) -> str:

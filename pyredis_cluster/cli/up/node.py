@@ -15,7 +15,7 @@ from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_
 from pyredis_cluster.cli.up.data import UpServer
 from pyredis_cluster.cli.up.fleet import Fleet
 from pyredis_cluster.cli.up.member import UpNode
-from pyredis_cluster.cli.up.report import cannot_save, complain
+from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.channel import Channel
@@ -42,9 +42,10 @@ async def _run(loop: asyncio.AbstractEventLoop) -> int:
         return server
 
     def stop(signal_name: str = "") -> bool:
-        if (warnings := node.shut_down(signal_name)) is not None:
-            complain(cannot_save(node.host, node.port, warnings))
-        return warnings is None
+        if (failure := node.shut_down(signal_name)) is None:
+            return True
+        complain(failure.text)
+        return not failure.goes_on
 
     timeline = Timeline(loop.time)
     node = UpNode(options, plan, timeline, new_server)

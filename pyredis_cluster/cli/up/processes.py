@@ -39,7 +39,8 @@ class ProcessFleet(Fleet):
         self._loop = loop
         self._launched = dict(launched)
         self._ending: asyncio.Future[None] | None = None
-        self._is_data_lost = False
+        self._crashed: set[ProcessNode] = set()
+        """The nodes whose last process has died before `stop`, other than by FAULT."""
         super().__init__(options, plans, Timeline(loop.time))
 
     def _node_of(self, plan: NodePlan) -> ProcessNode:
@@ -58,15 +59,28 @@ class ProcessFleet(Fleet):
         return process
 
     def _has_ended(self, node: ProcessNode, is_killed: bool) -> None:
+        self._crashed.discard(node)
         if self.is_stopped:
-            self._is_data_lost |= self.is_kept and node.exit_code != 0
+            if self.is_kept and node.exit_code != 0:
+                self._report_loss(node)
         elif is_killed:
             self.timeline.add(f"{node.host}:{node.port}", "killed")
         elif self.reports:
             complain(f"Node {node.host}:{node.port} (pid {node.pid}) has ended: {node.end_text}.")
+            if node.exit_code != 0:
+                self._crashed.add(node)
 
-    async def wait_until_stopped(self) -> int:
-        return await super().wait_until_stopped() or int(self._is_data_lost)
+    def _report_loss(self, node: ProcessNode) -> None:
+        self._is_data_lost = True
+        complain(f"Node {node.host}:{node.port} has ended without saving its data: {node.end_text}.")
+
+    def _report_crashes(self, non_replicas: Sequence[ProcessNode]) -> None:
+        """Report the nodes that have died earlier, unless each shard still has a primary to save its data."""
+        if sum(node.is_up for node in non_replicas) < self.options.shape.primaries:
+            for node in non_replicas:
+                if node in self._crashed and not node.is_up:
+                    self._report_loss(node)
+        self._crashed.clear()
 
     def kill(self) -> None:
         for node in self.deployment.nodes:
@@ -77,9 +91,13 @@ class ProcessFleet(Fleet):
 
     async def _end_in_order(self, signal_name: str, force: bool) -> None:
         groups = await self._in_order_of_ending()
+        if self.is_kept:
+            _, non_replicas, _ = groups
+            self._report_crashes(non_replicas)
         await self._announce_saving(signal_name)
         for group in groups:
             await asyncio.gather(*[self._end(node, signal_name, force) for node in group if node.is_up])
+        self._report_refusals()
 
     async def _end(self, node: ProcessNode, signal_name: str, force: bool) -> None:
         with contextlib.suppress(TimeoutError):

@@ -94,11 +94,17 @@ def cannot_save(host: str, port: int, reasons: Sequence[str]) -> str:
     """The message for a node that keeps running after Ctrl-C because its data cannot be saved."""
     return "\n  ".join(
         [
-            f"Node {host}:{port} cannot save its data, so it keeps running. Press Ctrl-C again to stop"
-            " without saving.",
+            f"Node {host}:{port} cannot save its data, so it keeps running.",
             *reasons,
-            "To keep the data, remove the cause, and send the node SHUTDOWN SAVE.",
+            "Remove the cause, and press Ctrl-C again. The node then tries once more, and stops in any case.",
         ]
+    )
+
+
+def not_saved(host: str, port: int, reasons: Sequence[str]) -> str:
+    """The message for a node that has stopped although its data could not be saved."""
+    return "\n  ".join(
+        [f"Node {host}:{port} cannot save its data, and has stopped: unsaved data is lost.", *reasons]
     )
 
 

@@ -128,7 +128,10 @@ def bring_up_detached(wanted: Wanted, name: str) -> int:
             watch.cancel()
 
     with home.occupied():
-        return with_nodes(wanted, run)
+        exit_code = with_nodes(wanted, run)
+        if exit_code == 0:
+            home.record_clean_end()
+        return exit_code
 
 
 async def _obey_down(home: Home, fleet: Fleet, received: Callable[[str], None]) -> None:
@@ -167,24 +170,35 @@ def _tell(event: Event) -> None:
 class _SignalHandler:
     """Shuts the nodes down at the first signal. A second Ctrl-C ends them at once, even while they save data.
 
-    Other signals after the first are ignored, unless a node keeps running because it cannot save its data:
-    then any signal ends it at once. `temporary` is a directory to remove before ending at once, or empty.
+    Other signals after the first are ignored. But if a node keeps running because it cannot save its data,
+    any signal makes it try once more, and end in any case. `temporary` is a directory to remove before ending
+    at once, or empty.
     """
 
     def __init__(self, fleet: Fleet, temporary: str) -> None:
         self._fleet = fleet
         self._temporary = temporary
+        self._loop = asyncio.get_running_loop()
+        self._is_last_try = False
 
     def received(self, name: str) -> None:
         """Handle the signal with this name."""
         if self._fleet.is_stopped:
             if self._fleet.goes_on:
-                self._end_at_once()
+                self._is_last_try = True
+                self._fleet.stop(name, force=True)
             return
         # Make the next Ctrl-C end the program at once. A handler set with `loop.add_signal_handler` would run
         # only after the nodes have saved all data.
-        signal.signal(signal.SIGINT, lambda *_: self._end_at_once())
+        signal.signal(signal.SIGINT, lambda *_: self._interrupted())
         self._fleet.stop(name, force=name in ("SIGHUP", "SIGBREAK"))
+
+    def _interrupted(self) -> None:
+        """Handle a Ctrl-C after the first signal. This runs even while the event loop is busy."""
+        if self._is_last_try or not self._fleet.goes_on:
+            self._end_at_once()
+        self._is_last_try = True
+        self._loop.call_soon_threadsafe(self.received, "SIGINT")
 
     def _end_at_once(self) -> NoReturn:
         self._fleet.kill()

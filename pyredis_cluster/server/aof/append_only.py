@@ -262,6 +262,14 @@ class AppendOnlyFile(AppendOnly):
         """Called when the server has loaded its data: remove the files that a rewrite has replaced."""
         self.directory.remove_history()
 
+    def write_buffered(self) -> OSError | None:
+        """Write the changes that the AOF still lacks. Return the error, or None."""
+        if self._mode is not _Mode.ON:
+            return None
+        self._state.deliver_effects()
+        self._writer.flush(force=True)
+        return self._writer.write_error
+
     def _finish(self, force: bool) -> bool:
         """Stop a running rewrite and sync the AOF before a shutdown.
 
