@@ -57,6 +57,19 @@ def selects_database(content: bytes) -> bool:
     return any(argv[0].lower() == b"select" for _, argv in commands_in(content, lambda error: None))
 
 
+def as_resp(content: bytes) -> bytes:
+    """The commands in exact RESP, whatever line ends they have. Raises LineError."""
+
+    def fail(error: LineError) -> None:
+        raise error
+
+    parts = []
+    for _, argv in commands_in(content, fail):
+        parts.append(b"*%d\r\n" % len(argv))
+        parts += [b"$%d\r\n%b\r\n" % (len(word), word) for word in argv]
+    return b"".join(parts)
+
+
 def _as_plain_bytes(content: bytes) -> bytes:
     """Undo what some editors do to a text: PowerShell writes UTF-16, and old Macs end lines with CR."""
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):

@@ -59,7 +59,7 @@ def begins_with_command(path: str) -> bool:
     if not os.path.isfile(path):
         return False
     with contextlib.suppress(OSError), open(path, "rb") as file:
-        return re.fullmatch(rb"\*\d+\r\n", file.readline(20)) is not None
+        return re.fullmatch(rb"\*\d+\r?\n", file.readline(20)) is not None
     return False
 
 

@@ -14,6 +14,7 @@ from pyredis_cluster.persistence.rdb.strings import read_string
 
 _RDB_HEADER: Final = re.compile(rb"REDIS\d{4}|VALKEY\d{3}")
 _RESP: Final = re.compile(rb"(#TS:\d+\r\n)*\*\d+\r\n\$")
+_RESP_WITHOUT_CR: Final = re.compile(rb"(#TS:\d+\n)*\*\d+\n\$")
 _START_OF_AOF: Final = re.compile(rb"#TS:\d+\r\n|\*2\r\n\$6\r\nSELECT\r\n")
 _TIMESTAMP: Final = re.compile(rb"#TS:(\d{1,12})\r\n\*")
 _SLICE_BYTES: Final = 1 << 20
@@ -33,6 +34,11 @@ def is_aof_preamble(content: bytes) -> bool:
 def has_commands_at(content: bytes, position: int) -> bool:
     """Whether commands in the form of an AOF begin at `position`."""
     return _RESP.match(content, position) is not None
+
+
+def has_lost_carriage_returns(content: bytes) -> bool:
+    """Whether `content` is RESP whose line ends were converted to LF, as git does on Windows."""
+    return _RESP_WITHOUT_CR.match(content) is not None
 
 
 def is_written_by_server(content: bytes, is_about_data: Callable[[list[bytes]], bool]) -> bool:

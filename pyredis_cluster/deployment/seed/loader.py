@@ -141,7 +141,7 @@ class Loader:
             with self._showing_progress(first):
                 await load_files(self.server, directory)
         except StartError as error:
-            raise self._aof_refusal(first, error) from None
+            raise self._aof_refusal(list(contents), error) from None
         finally:
             self._disk.contents = {}
         for path, size in self._disk.truncated.items():
@@ -182,13 +182,15 @@ class Loader:
     def _rdb_refusal(self, path: str, error: RdbError) -> SeedError:
         return refusal(advice.place_of(path, error), advice.explain_rdb_error(error, self.server))
 
-    def _aof_refusal(self, path: str, error: BaseException) -> SeedError:
+    def _aof_refusal(self, paths: list[str], error: BaseException) -> SeedError:
         while error.__cause__ is not None:
             error = error.__cause__
         if isinstance(error, RdbError):
-            return self._rdb_refusal(path, error)
+            return self._rdb_refusal(paths[0], error)
         # The server's command for truncating a file would damage one that is compressed.
-        return refusal(path, _HOW_TO_TRUNCATE.sub("", self._log.lines[-1]))
+        cause = _HOW_TO_TRUNCATE.sub("", self._log.lines[-1])
+        path = next((path for path in reversed(paths) if path in cause), paths[0])
+        return refusal(path, cause.replace(f" file {path}", " file"))
 
 
 def _standalone(config: Config) -> Config:

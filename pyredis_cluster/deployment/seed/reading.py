@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from pyredis_cluster.deployment.seed import advice, formats
 from pyredis_cluster.deployment.seed.backups import Backup, find_backups, is_named_as_aof
 from pyredis_cluster.deployment.seed.choices import LoadChoices
-from pyredis_cluster.deployment.seed.command_file import LineError, commands_in, selects_database
+from pyredis_cluster.deployment.seed.command_file import LineError, as_resp, commands_in, selects_database
 from pyredis_cluster.deployment.seed.content import Seed
 from pyredis_cluster.deployment.seed.files import content_of, modified_ms, refusal, refuse_archive
 from pyredis_cluster.deployment.seed.loader import Loader
@@ -76,7 +76,7 @@ class SeedReader:
         return seed, printable(" ".join(self._summary(seed, ", ".join(paths))))
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
-        contents = {path: content_of(path) for path in backup.paths}
+        contents = {path: self._content_of(path) for path in backup.paths}
         path = backup.paths[0]
         content = contents[path]
         if not backup.is_aof and not content:  # A failed export leaves such a file.
@@ -96,6 +96,16 @@ class SeedReader:
             return
         self._slots = backup.slots
         self._takes_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
+
+    def _content_of(self, path: str) -> bytes:
+        content = content_of(path)
+        if not (is_named_as_aof(path) and formats.has_lost_carriage_returns(content)):
+            return content
+        self._notes.append(f"Restored the line ends of {path}, which were converted to LF.")
+        try:
+            return as_resp(content)
+        except LineError as error:
+            raise refusal(f"{path}, line {error.number}", str(error)) from None
 
     async def _looks_like_aof(self, content: bytes) -> bool:
         server = (await self._loader_with_all_data()).server
