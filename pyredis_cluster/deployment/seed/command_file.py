@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
 
 _COMMENTS: Final = (b"#", b"//")
@@ -63,11 +64,7 @@ def as_resp(content: bytes) -> bytes:
     def fail(error: LineError) -> None:
         raise error
 
-    parts = []
-    for _, argv in commands_in(content, fail):
-        parts.append(b"*%d\r\n" % len(argv))
-        parts += [b"$%d\r\n%b\r\n" % (len(word), word) for word in argv]
-    return b"".join(parts)
+    return encode_requests(argv for _, argv in commands_in(content, fail))
 
 
 def _as_plain_bytes(content: bytes) -> bytes:
