@@ -17,7 +17,7 @@ from pyredis_cluster.deployment.node import (
 from pyredis_cluster.deployment.readiness import Shard
 from pyredis_cluster.deployment.seed.content import Seed
 from pyredis_cluster.deployment.seed.seeded_data import SeededData
-from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 from pyredis_cluster.server.errors import SeedError, StateError
 
 if TYPE_CHECKING:
@@ -60,6 +60,8 @@ class Seeding:
                 await self._load_shard(shard, catch_up)
         except StateError as error:
             raise SeedError(f"Cannot load the seed: {error}") from None
+        if self._is_first:
+            await _require_links_within_slots(shards)
         self._is_first = False
 
     async def _split(self, shards: Sequence[Shard]) -> dict[int, Seed]:
@@ -116,10 +118,37 @@ class Seeding:
             await shard.primary.call(_add_changes, await node.call(_take_changes))
 
 
+async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
+    """Raise SeedError for a compaction rule between two slots, which a cluster would ignore."""
+    links: set[tuple[bytes, bytes]] = set()
+    for shard in shards:
+        links |= await shard.primary.call(_links_between_slots)
+    for key, other in sorted(links):
+        if (other, key) in links:
+            names = " and ".join(repr(each.decode(errors="backslashreplace")) for each in (key, other))
+            raise SeedError(
+                f"Cannot load the seed: a compaction rule links {names}, which are in different slots."
+                " Give both keys the same {hash tag}, or use a standalone server."
+            )
+
+
+def _links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
+    if node.server.cluster is None:
+        return set()
+    return {
+        (key, other)
+        for db in node.server.state.keyspace.databases
+        for key, value in db.values.items()
+        for other in value.linked_keys()
+        if key_slot(key) != key_slot(other)
+    }
+
+
 def keep_present_data(node: LocalNode) -> None:
     """Make the data that a single server has loaded from its own files its seed."""
     _assign(node, Seed.of(node.server), keeps_expiry_times=True)
     _finish_filling(node)
+    _data_of(node).remove_traces(node.server)
 
 
 def _data_of(node: LocalNode) -> SeededData:
@@ -136,7 +165,7 @@ def _slots_of(node: LocalNode) -> list[int]:
 def _assign(node: LocalNode, part: Seed, keeps_expiry_times: bool) -> None:
     node.server.state.update_time()
     now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
-    set_seeded_data(node, SeededData(part, now_ms))
+    set_seeded_data(node, SeededData(part, now_ms, node.server.state.keyspace.limits))
 
 
 def _begin_filling(node: LocalNode) -> None:
@@ -178,6 +207,7 @@ def _restore(node: LocalNode) -> None:
 def _finish(node: LocalNode, may_be_reset: bool) -> None:
     forget_history(node.server.state)
     if may_be_reset:
+        _data_of(node).remove_traces(node.server)
         node.server.persistence.changes_are_saved()
     else:
         set_seeded_data(node, None)

@@ -7,7 +7,7 @@ makes one instance, which holds the module's state. `tests/modules/toy.py` is a 
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar, cast
@@ -126,6 +126,12 @@ class Module:
     def clearing_requests(self) -> list[list[bytes]]:
         """The requests that delete the state that FLUSHALL leaves, so that the next test finds none."""
         return []
+
+    def rewind(self, keys: Collection[bytes]) -> None:
+        """Called when the server has the data with which each test starts. Drop all traces of earlier tests.
+
+        `keys` are those of database 0, in the order in which a new server gets them.
+        """
 
     def key_changed(self, db: Database, key: bytes) -> None:
         """Called after a key was written, loaded or removed, whatever the cause. `db.values` has its value.
@@ -304,6 +310,11 @@ class Modules:
     def clearing_requests(self) -> list[list[bytes]]:
         """The `clearing_requests` of all modules."""
         return [request for each in self.loaded.values() for request in each.clearing_requests()]
+
+    def rewind(self, keys: Collection[bytes]) -> None:
+        """Call `rewind` of all modules."""
+        for each in self.loaded.values():
+            each.rewind(keys)
 
     def __getitem__(self, kind: type[_M]) -> _M:
         """This server's instance of a module."""

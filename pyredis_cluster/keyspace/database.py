@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from heapq import heapify, heappush
 from itertools import chain, islice
 from typing import TYPE_CHECKING, ClassVar, TypeVar
@@ -33,6 +33,7 @@ from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
 if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.key_order import KeyOrder
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.size_counts import SizeCounts
 
@@ -67,6 +68,7 @@ class Database:
         "expires",
         "had_field_times",
         "index",
+        "key_order",
         "keyspace",
         "measured_lengths",
         "size_counts",
@@ -103,6 +105,8 @@ class Database:
         """The histograms of INFO keysizes, once they were requested for many keys."""
         self.unsaved: dict[bytes, Value | None] | FrozenTable[Value] | None = None
         """During a snapshot: keys with the values that are still to be written; see `Snapshot`."""
+        self.key_order: KeyOrder | None = None
+        """The order in which commands list the keys, if it is not that in which they were added."""
         self._scan_index: ScanIndex | SplitIndex | Walk | None = None
         if keyspace.slotted:
             self.slot_keys = [None] * SLOT_COUNT
@@ -155,6 +159,11 @@ class Database:
         if type(value) is not kind:
             return value.seen_as(kind, self, key, is_write=True)
         return value
+
+    def prepare_change(self, key: bytes, value: Value) -> None:
+        """Call this before a command that has only read `value` changes it in place, as SORT does."""
+        if self.keyspace.preserve is not None:
+            self.keyspace.preserve(self, key, value)
 
     def write_any(self, key: bytes) -> Value | None:
         """The value of `key`, of any type, for a command that will change it; None if the key is missing."""
@@ -469,7 +478,7 @@ class Database:
         self.deadlines = []
         self.had_field_times = False
         self.sizes, self.measured_lengths = {}, {}
-        self.size_counts = None
+        self.size_counts = self.key_order = None
         self._scan_index = None
         self._replaced()
         return count
@@ -498,8 +507,21 @@ class Database:
         self._replaced()
         other._replaced()
 
+    def listed_keys(self) -> Collection[bytes]:
+        """All keys, in the order in which commands list them. O(1), except once for each `key_order`."""
+        self._apply_key_order()
+        return self.values
+
+    def _apply_key_order(self) -> None:
+        if self.key_order is None or not isinstance(self.values, dict):
+            return
+        arranged = self.key_order.arranged(self.values)
+        if arranged is not self.values:
+            self.values, self._scan_index = arranged, None
+
     def scan_index(self) -> ScanIndex | SplitIndex:
         """The index of the keys for SCAN and random picks. The first call takes O(n), later ones O(1)."""
+        self._apply_key_order()
         index = self._scan_index
         if index is None or isinstance(index, Walk):
             values = self.values
@@ -510,6 +532,7 @@ class Database:
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """The next cursor, and up to `count` keys (SCAN). The first call copies keys to a list."""
+        self._apply_key_order()
         if self._scan_index is None:
             if not cursor and count >= len(self.values):
                 return 0, list(self.values)
@@ -525,8 +548,11 @@ class Database:
 
     def keys_in_slot(self, slot: int, count: int, *, newest_first: bool = False) -> list[bytes]:
         """At most `count` keys of a slot; only in cluster mode. O(count)."""
-        keys = self.slot_keys[slot] if self.slot_keys is not None else None
-        return list(islice(reversed(keys) if newest_first else keys, min(count, len(keys)))) if keys else []
+        if self.slot_keys is None or not (keys := self.slot_keys[slot]):
+            return []
+        if self.key_order is not None:
+            keys = self.slot_keys[slot] = self.key_order.arranged(keys, slot)
+        return list(islice(reversed(keys) if newest_first else keys, min(count, len(keys))))
 
     def occupied_slots(self) -> list[int]:
         """The slots in which this database has keys, in ascending order; only in cluster mode.

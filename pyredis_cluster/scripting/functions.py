@@ -207,6 +207,10 @@ class Functions:
         self.interpreter = None
         self._keep()
 
+    def forget_variables(self) -> None:
+        """Have the libraries compiled anew at their next use, without what their calls have stored."""
+        self.interpreter = self._compiled = None
+
     @property
     def function_count(self) -> int:
         """How many functions there are."""

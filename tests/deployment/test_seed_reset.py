@@ -12,6 +12,8 @@ from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.data.undo_log import Copy
 from pyredis_cluster.deployment.seed.content import Seed
 from pyredis_cluster.deployment.seed.renewal import Renewal
+from pyredis_cluster.deployment.seed.stream_times import has_consumers, with_later_times
+from pyredis_cluster.keyspace.limits import EncodingLimits
 from tests.deployment.test_isolation import SIZE, play
 from tests.support.inloop import peer
 from tests.support.wire import encode
@@ -40,12 +42,18 @@ def nodes_of(servers):
     return [node for node in getattr(servers, "nodes", [servers]) if not node.server.config.is_sentinel]
 
 
+def without_times(copy, now_ms):
+    if has_consumers(copy, EncodingLimits()):
+        return with_later_times(copy, -now_ms, EncodingLimits()).content
+    return copy.is_timed or copy.content
+
+
 def data_of(servers):
     """For each node, its keys with their values, and its definitions."""
     seeds = [Seed.of(node.server) for node in nodes_of(servers)]
     return [
         (
-            {at: (copy.is_timed or copy.content) for at, copy in each.keys.items()},
+            {at: without_times(copy, each.time_ms) for at, copy in each.keys.items()},
             each.functions,
             each.of_modules,
             each.scripts,
@@ -123,7 +131,7 @@ async def test_a_reset_does_not_write_unchanged_keys(shape, change, seed, monkey
             Copy, "request", lambda copy, key, ms: written.append(key) or request(copy, key, ms)
         )
         await servers.reset()
-    assert written == [b"b", b"{b}jobs", b"{b}session"]
+    assert sorted(written) == [b"b", b"{b}jobs", b"{b}session"]
 
 
 @pytest.mark.long
@@ -180,7 +188,7 @@ def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, pa
 
 def test_many_ttls_are_renewed_less_often_than_a_short_one():
     keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
-    renewal = Renewal(Seed({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0)
+    renewal = Renewal(Seed({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {})
     assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 
 

@@ -170,7 +170,7 @@ class SeedReader:
         if self._loader is not None and self._takes_commands:
             return self._loader
         loader = self._new_loader(self._now_ms)
-        data = SeededData(self._merger.take(), self._now_ms)
+        data = SeededData(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
         try:
             data.begin_filling(loader.server)
             while data.fill(loader.server):

@@ -1,11 +1,13 @@
-"""Decides at which resets the keys of a seed get their full TTL back.
+"""Decides at which resets the keys of a seed get their full TTL and their first idle times back.
 
 Renewing all of them each time would make a reset as slow as the seed is large. So a TTL may run down a
 little: by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth.
+Likewise, the consumers of streams may become a little more idle, depending on the size of these streams.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -15,11 +17,12 @@ from pyredis_cluster.deployment.seed.content import Seed
 _DRIFT_MS_PER_KEY: Final = 1.0
 """Renewing a key takes about a hundredth of this on each node."""
 _MOST_DRIFT: Final = 0.1
+_STREAM_BYTES_PER_DRIFT_MS: Final = 100
 
 
 @dataclass(slots=True)
 class _Group:
-    """Keys whose TTLs differ by less than a factor of two."""
+    """The streams with consumers, or keys whose TTLs differ by less than a factor of two."""
 
     allowed_drift_ms: float
     renewed_ms: int
@@ -27,21 +30,28 @@ class _Group:
 
 
 class Renewal:
-    """The schedule for the keys of `seed`, which have their full TTL at `now_ms`."""
+    """The schedule for the keys of `seed`, which have their full TTL at `now_ms`.
 
-    def __init__(self, seed: Seed, now_ms: int) -> None:
+    `stream_bytes` has the size of each stream with consumers.
+    """
+
+    def __init__(self, seed: Seed, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:
         timed = {location: copy for location, copy in seed.keys.items() if copy.is_timed}
-        self._groups: dict[int, _Group] = {}
+        by_magnitude: dict[int, _Group] = {}
         for location, copy in timed.items():
             expires_ms = _first_expiry_ms(copy)
             if expires_ms is None:
                 continue
             magnitude = (expires_ms - seed.time_ms).bit_length()
-            if magnitude not in self._groups:
+            if magnitude not in by_magnitude:
                 shortest_ttl_ms = 2 ** (magnitude - 1)
                 drift_ms = min(_DRIFT_MS_PER_KEY * len(timed), _MOST_DRIFT * shortest_ttl_ms)
-                self._groups[magnitude] = _Group(drift_ms, now_ms)
-            self._groups[magnitude].locations.append(location)
+                by_magnitude[magnitude] = _Group(drift_ms, now_ms)
+            by_magnitude[magnitude].locations.append(location)
+        self._groups = list(by_magnitude.values())
+        if stream_bytes:
+            drift_ms = sum(stream_bytes.values()) / _STREAM_BYTES_PER_DRIFT_MS
+            self._groups.append(_Group(drift_ms, now_ms, list(stream_bytes)))
 
     def is_due(self, now_ms: int) -> bool:
         """Whether any key must be renewed."""
@@ -57,8 +67,7 @@ class Renewal:
 
     def _due_groups(self, now_ms: int) -> list[_Group]:
         # A test may also have set the time back.
-        groups = self._groups.values()
-        return [group for group in groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
+        return [group for group in self._groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
 
 
 def _first_expiry_ms(copy: Copy) -> int | None:

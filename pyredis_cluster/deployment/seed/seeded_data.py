@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from typing import TYPE_CHECKING, Final
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.data.undo_log import Location, View
 from pyredis_cluster.deployment.seed.content import Seed
 from pyredis_cluster.deployment.seed.renewal import Renewal
+from pyredis_cluster.deployment.seed.stream_times import has_consumers, with_later_times
+from pyredis_cluster.keyspace.key_order import KeyOrder
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.server.storage.handover import move_contents
 
 if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.limits import EncodingLimits
+    from pyredis_cluster.scripting.scripting import Scripting
     from pyredis_cluster.server.server import Server
 
 _BATCH_BYTES: Final = 1 << 20
@@ -30,13 +35,27 @@ class SeededData:
     their changes, because a test may write to any of them after a failover.
     """
 
-    def __init__(self, seed: Seed, now_ms: int) -> None:
+    def __init__(self, seed: Seed, now_ms: int, limits: EncodingLimits) -> None:
         self._seed = seed
-        self._renewal = Renewal(seed, now_ms)
+        self._limits = limits
+        self._stream_bytes = {
+            location: len(copy.content) for location, copy in seed.keys.items() if has_consumers(copy, limits)
+        }
+        """The size of each stream with consumers."""
+        self._renewal = Renewal(seed, now_ms, self._stream_bytes)
         self._unwritten = self._writes(seed.keys, now_ms)
         self._view: View | None = None
         self.also_changed: set[Location] = set()
         """Further keys that the next `restore` of a primary writes."""
+
+    @cached_property
+    def _ranks(self) -> dict[int, dict[bytes, int]]:
+        """For each database, the place of each key in the order of the seed."""
+        ranks: dict[int, dict[bytes, int]] = {0: {}}
+        for number, key in self._seed.keys:
+            of_database = ranks.setdefault(number, {})
+            of_database[key] = len(of_database)
+        return ranks
 
     def begin_filling(self, server: Server) -> None:
         """Give an empty primary everything but the keys."""
@@ -95,6 +114,17 @@ class SeededData:
             self._follow(server)
         else:
             self._restore_primary(server)
+        self.remove_traces(server)
+
+    def remove_traces(self, server: Server) -> None:
+        """Undo what replies would show of a server's past, although it has the data of the seed."""
+        state = server.state
+        state.update_time()
+        for number, ranks in self._ranks.items():
+            state.keyspace.databases[number].key_order = KeyOrder(ranks)
+        state.modules.rewind(self._ranks[0])
+        if state.scripting is not None:
+            cast("Scripting", state.scripting).functions.forget_variables()
 
     def _restore_primary(self, server: Server) -> None:
         if self._view is not None and self._view.keyspace is not server.state.keyspace:
@@ -106,11 +136,20 @@ class SeededData:
         now_ms = _now_ms(server)
         _apply(server, self._renewals(now_ms))
         awaited = _awaited_in(server) & changed & self._seed.keys.keys()
-        _apply(server, self._writes(sorted(changed - awaited), now_ms))
+        _apply(server, self._writes(self._in_order(changed - awaited), now_ms))
         _apply(server, self._writes(self._strays(server), now_ms))
         self._follow(server)
         # A blocked worker takes elements from these at once, which the next reset must undo.
         _apply(server, self._writes(sorted(awaited), now_ms))
+
+    def _in_order(self, locations: set[Location]) -> list[Location]:
+        """Sort keys as in the seed, after those that it lacks. That spares a new index a second pass."""
+
+        def place(location: Location) -> tuple[int, int, bytes]:
+            number, key = location
+            return number, self._ranks.get(number, {}).get(key, -1), key
+
+        return sorted(locations, key=place)
 
     def _restore_definitions(self, server: Server) -> bool:
         """Restore functions, scripts and indexes. Returns False if that has cost all keys."""
@@ -140,20 +179,26 @@ class SeededData:
 
     def _writes(self, locations: Collection[Location], now_ms: int) -> Iterator[Write]:
         for number, key in locations:
-            copy = self._seed.keys.get((number, key))
-            if copy is None:
-                yield number, [b"DEL", key]
+            if (number, key) in self._seed.keys:
+                yield number, self._request((number, key), now_ms - self._seed.time_ms)
             else:
-                yield number, copy.request(key, now_ms - self._seed.time_ms)
+                yield number, [b"DEL", key]
+
+    def _request(self, location: Location, delay_ms: int) -> list[bytes]:
+        copy = self._seed.keys[location]
+        if delay_ms and location in self._stream_bytes:
+            copy = with_later_times(copy, delay_ms, self._limits)
+        return copy.request(location[1], delay_ms)
 
     def _renewals(self, now_ms: int) -> Iterator[Write]:
         delay_ms = now_ms - self._seed.time_ms
         for number, key in self._renewal.take_due(now_ms):
             copy = self._seed.keys[number, key]
-            if isinstance(copy.content, bytes) and copy.expires_ms is not None:
+            has_inner_times = not isinstance(copy.content, bytes) or (number, key) in self._stream_bytes
+            if copy.expires_ms is None or has_inner_times:
+                yield number, self._request((number, key), delay_ms)
+            else:
                 yield number, [b"PEXPIREAT", key, b"%d" % min(copy.expires_ms + delay_ms, INT64_MAX)]
-            else:  # Its fields expire.
-                yield number, copy.request(key, delay_ms)
 
 
 def _apply(server: Server, writes: Iterable[Write]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar, Self, TypeVar
 
 from pyredis_cluster.protocol.errors import WRONG_TYPE
@@ -51,6 +52,10 @@ class Value:
     def for_dump(self) -> Self:
         """The value as DUMP and MIGRATE encode it: without the parts that refer to other keys."""
         return self
+
+    def linked_keys(self) -> Sequence[bytes]:
+        """The other keys that this value names. A link holds only if both of its ends name each other."""
+        return ()
 
     def __len__(self) -> int:
         """Number of elements; of a string, its length in bytes. O(1)."""

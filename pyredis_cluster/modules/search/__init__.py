@@ -6,7 +6,7 @@ describes the parts.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, ClassVar
 
@@ -96,6 +96,10 @@ class Search(Module):
 
     def clearing_requests(self) -> list[list[bytes]]:
         return self.catalog.settings.clearing_requests() if self._is_used else []
+
+    def rewind(self, keys: Collection[bytes]) -> None:
+        if self._is_used:
+            self.catalog.rewind(keys)
 
     def key_changed(self, db: Database, key: bytes) -> None:
         if db.index == 0:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
 from sortedcontainers import SortedSet
@@ -110,6 +110,13 @@ class Catalog:
         """Index all keys anew, after they were exchanged."""
         for index in self.indexes.values():
             index.scan()
+
+    def rewind(self, keys: Collection[bytes]) -> None:
+        """Close all cursors, and make the indexes like unused ones that have got `keys` in this order."""
+        self._index_changed_key()
+        self.cursors = Cursors()
+        for index in self.indexes.values():
+            index.rewind(keys)
 
     def restoring_requests(self) -> list[list[bytes]]:
         """The requests that make all indexes and dictionaries."""

@@ -204,6 +204,11 @@ class Series(ModuleValue):
         other.source, other.rules = None, []
         return other
 
+    def linked_keys(self) -> Sequence[bytes]:
+        """The destinations of the rules, and the source."""
+        destinations = [rule.destination for rule in self.rules]
+        return destinations if self.source is None else [*destinations, self.source]
+
     def memory_bytes(self, samples: int = 5) -> int:
         labels = sum(18 + len(name) + len(value) for name, value in self.labels)
         return 8 + labels + 64 * len(self.rules) + self._chunk_bytes

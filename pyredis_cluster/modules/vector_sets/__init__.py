@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import count
 from typing import TYPE_CHECKING, ClassVar
 
@@ -34,6 +34,24 @@ class VectorSets(Module):
     def __init__(self, config: Config, keyspace: Keyspace) -> None:
         super().__init__(config, keyspace)
         self.uids = count()
+        self._rewound_uid = 0
+        """The next id after the last `rewind`."""
+
+    def rewind(self, keys: Collection[bytes]) -> None:
+        """Number the sets from 0. O(keys) if one was created or restored, else O(1)."""
+        if next(self.uids) != self._rewound_uid:
+            from pyredis_cluster.modules.vector_sets.value import VectorSet
+
+            sets = {
+                (db.index, key): value
+                for db in self.keyspace.databases
+                for key, value in db.values.items()
+                if type(value) is VectorSet
+            }
+            for uid, location in enumerate(sorted(sets)):
+                sets[location].uid = uid
+            self._rewound_uid = len(sets)
+        self.uids = count(self._rewound_uid)
 
     @staticmethod
     def declarations() -> Iterable[object]:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from pyredis_cluster.keyspace.types.hash import Hash
@@ -59,6 +60,18 @@ class Document:
     length: int
     highest_frequency: int
     sortables: Row
+    due_ms: int | None = None
+    """When it or one of its fields expires."""
+
+
+@dataclass(slots=True)
+class _Start:
+    """The state to which an index is rewound. `numbers` has only the keys that were indexed again since."""
+
+    last_number: int
+    failures: Counter[bytes]
+    last_failures: dict[bytes, tuple[bytes, bytes]]
+    numbers: dict[bytes, int | None]
 
 
 class Index:
@@ -82,6 +95,7 @@ class Index:
         self.used_ms = db.keyspace.now_ms
         self.uses = 0
         self.dialects: set[int] = set()
+        self._start: _Start | None = None
         self._empty()
 
     def check(self, fields: dict[bytes, Field]) -> None:
@@ -101,6 +115,8 @@ class Index:
 
     def _empty(self) -> None:
         self.documents: dict[int, Document] = {}
+        self._rewound: set[int] = set()
+        """The numbers that `rewind` has given back. All others are in ascending order in `documents`."""
         self.numbers: dict[bytes, int] = {}
         """The number of the document of each key."""
         self.last_number = 0
@@ -136,13 +152,53 @@ class Index:
         for key in dict.fromkeys([*known, *self.db.values]):
             self.update(key)
 
+    def rewind(self, keys: Collection[bytes]) -> None:
+        """Become like an unused index that has got `keys` in this order. They must be as at the last call.
+
+        The numbers of documents decide the order of results. O(keys) the first time, then O(changed keys).
+        """
+        start, self._start = self._start, None
+        if start is not None and self._has_only_documents_of(start):
+            self._return_to(start)
+        elif not self._has_got_only(keys):
+            self._empty()
+            for key in keys:
+                self.update(key)
+        self._start = _Start(self.last_number, self.failures.copy(), self.last_failures.copy(), {})
+        self.used_ms, self.uses, self.dialects = self.db.keyspace.now_ms, 0, set()
+
+    def _has_only_documents_of(self, start: _Start) -> bool:
+        return not any(number is None and key in self.numbers for key, number in start.numbers.items())
+
+    def _has_got_only(self, keys: Collection[bytes]) -> bool:
+        """Whether it is certain that each of the keys was indexed once, in this order, and no other."""
+        if self.failures or b"SKIPINITIALSCAN" in self.definition.flags:
+            return False
+        return list(filter(None, map(self.numbers.get, keys))) == list(range(1, self.last_number + 1))
+
+    def _return_to(self, start: _Start) -> None:
+        for key, number in start.numbers.items():
+            if number is not None:
+                self.last_number = number - 1
+                self.update(key)
+                self._rewound.add(number)
+        self.last_number = start.last_number
+        self.failures, self.last_failures = start.failures, start.last_failures
+
+    def oldest(self, count: int) -> list[int]:
+        """The `count` lowest numbers of documents, in ascending order."""
+        numbers = {*islice(self.documents, count), *filter(self.documents.__contains__, self._rewound)}
+        return sorted(numbers)[:count]
+
     def drop_expired(self) -> None:
         """Catch up with the keys and fields that have expired, but that nothing has deleted yet."""
         now_ms, due = self.db.keyspace.now_ms, []
         while self._deadlines and self._deadlines[0][0] < now_ms:
-            due.append(heapq.heappop(self._deadlines)[1])
-        for document in filter(None, map(self.documents.get, due)):
-            self.update(document.key)
+            due.append(heapq.heappop(self._deadlines))
+        for due_ms, number in due:
+            document = self.documents.get(number)
+            if document is not None and document.due_ms == due_ms:  # After `rewind`, numbers are used again.
+                self.update(document.key)
 
     def content(self, key: bytes) -> Content | None:
         """What a key holds now; None if it is missing, has expired or has another type."""
@@ -163,6 +219,8 @@ class Index:
         """Make the index agree with what `key` holds."""
         if not key.startswith(self.definition.prefixes):
             return
+        if self._start is not None:
+            self._start.numbers.setdefault(key, self.numbers.get(key))
         if key in self.numbers:
             self._remove(self.numbers.pop(key))
         content = self.content(key)
@@ -229,8 +287,10 @@ class Index:
         if value.has_field_times:
             times += [each for each in cast("TimedHash", value).times.values() if each >= now_ms]
         if len(self._deadlines) > 2 * len(self.documents) + 100:
-            self._deadlines = sorted(each for each in self._deadlines if each[1] in self.documents)
+            documents = self.documents.items()
+            self._deadlines = sorted((each.due_ms, at) for at, each in documents if each.due_ms is not None)
         if times:
+            self.documents[number].due_ms = min(times)
             heapq.heappush(self._deadlines, (min(times), number))
 
     def _special(self, content: Content, option: bytes) -> bytes | None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import islice
 
 from pyredis_cluster.modules.search.arguments import Arguments
 from pyredis_cluster.modules.search.index.index import Index
@@ -165,7 +164,7 @@ class Found:
         documents, last = self.index.documents, 0
         is_restricted = self._in_keys is not None or self.index.db.keyspace.hidden is not None
         if not is_restricted and self.match.size > max(len(documents) // 20, _TESTED_FIRST):
-            for last in islice(documents, _TESTED_FIRST):
+            for last in self.index.oldest(_TESTED_FIRST):
                 if self.match.has(last):
                     yield last
         yield from sorted([number for number in self.numbers if number > last])
