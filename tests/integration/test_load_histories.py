@@ -1,0 +1,99 @@
+"""`up --load` of a real server's dump or AOF gives what that server has after a restart with the same files.
+
+`PYREDIS_TEST_BACKUPS=200` runs that many histories on Redis 7.2, and a quarter as many on 8.8.
+"""
+
+import contextlib
+import json
+import os
+import re
+
+import pytest
+
+from tests.support.program import started, wait_until
+from tests.support.servers import our_program, real_program, start_server
+from tests.support.wire import RawClient
+from tests.support.write_history import WriteHistory, outlast_short_ttls
+
+pytestmark = [pytest.mark.short, pytest.mark.slow, pytest.mark.real_server]
+
+COUNT = int(os.environ.get("PYREDIS_TEST_BACKUPS", "2"))
+HISTORIES = [("7.2", seed) for seed in range(COUNT)] + [("8.8", seed + 1) for seed in range(-(-COUNT // 4))]
+BACKUPS = {"dump.rdb": ("--appendonly", "no"), "appendonlydir": ("--appendonly", "yes")}
+"""Each with the options that make a real server read it."""
+QUESTIONS = {
+    b"string": "GET {}",
+    b"list": "LRANGE {} 0 -1",
+    b"set": "SORT_RO {} ALPHA",
+    b"zset": "ZRANGE {} 0 -1 WITHSCORES",
+    b"stream": "XINFO STREAM {} FULL COUNT 0",
+}
+CONSUMER_TIME = re.compile(rb"(seen-time|active-time)\r\n:\d+")
+
+
+def fields_of(client, key):
+    """The value and the expiry time of each field. Redis 7.2 has an error instead of the latter."""
+    words = [each.value for each in client.ask("HGETALL", key).items]
+    return {
+        field: (value, client.ask("HPEXPIRETIME", key, "FIELDS", 1, field).items)
+        for field, value in zip(words[::2], words[1::2], strict=True)
+    }
+
+
+def value_of(client, key, backup):
+    kind = client.ask("TYPE", key).value
+    if kind in (b"hash", b"none"):  # A hash may be listed although its last field has expired.
+        return fields_of(client, key)
+    reply = client.call(*QUESTIONS[kind].format(key).split())
+    assert not reply.startswith(b"-"), reply
+    if backup == "appendonlydir":  # The commands of an AOF set these times to that of the loading.
+        return CONSUMER_TIME.sub(rb"\1", reply)
+    return reply
+
+
+def content_of(ports, backup):
+    """The functions, and each key with its value and expiry time."""
+    content = {}
+    for port in ports:
+        with RawClient(port) as client:
+            content["functions"] = client.call("FUNCTION", "LIST", "WITHCODE")
+            for database in re.findall(rb"^db(\d+):", client.ask("INFO", "keyspace").value, re.MULTILINE):
+                assert client.call("SELECT", database) == b"+OK\r\n"
+                for key in [each.value.decode() for each in client.ask("KEYS", "*").items]:
+                    if value := value_of(client, key, backup):
+                        content[int(database), key] = (value, client.call("PEXPIRETIME", key))
+    return content
+
+
+@contextlib.contextmanager
+def loaded(path, directory, *options):
+    """Yields the ports of `up --load`."""
+    arguments = ("up", "--json", "--port", "auto", "--replicas", "0", "--load", str(path), *options)
+    with started(our_program(), *arguments, directory=directory) as process:
+        process.wait_for('"nodes"')
+        wait_until(lambda: process.text().endswith("\n"))
+        yield [node["port"] for node in json.loads(process.text().splitlines()[-1])["nodes"]]
+
+
+@pytest.mark.parametrize(("version", "seed"), HISTORIES)
+def test_load_gives_what_a_restart_gives(version, seed, tmp_path):
+    real, is_for_cluster = real_program(version), seed % 2 == 1
+    history = WriteHistory(seed, with_field_ttls=version != "7.2", with_databases=not is_for_cluster)
+    options = ["--redis-version", version, "--modules", "none"]
+    if not is_for_cluster:
+        options.append("--standalone")
+    ours, expected = {}, {}
+    with start_server(real, "--appendonly", "yes", "--appendfsync", "no") as source:
+        with source.connect() as client:
+            history.play(client)
+        source.kill()
+        outlast_short_ttls()
+        for backup, real_options in BACKUPS.items():
+            with start_server(real, *real_options, files=source.directory) as restarted:
+                of_real = content_of([restarted.port], backup)
+            with loaded(source.directory / backup, tmp_path, *options) as ports:
+                of_ours = content_of(ports, backup)
+            assert len(of_real) > 5
+            expected |= {(backup, place): content for place, content in of_real.items()}
+            ours |= {(backup, place): content for place, content in of_ours.items()}
+    assert ours == expected
