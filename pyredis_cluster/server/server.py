@@ -130,6 +130,10 @@ class Server:
         self.background.on_start.append(self._count_background_job)
         config.on_change("rdb-key-save-delay", self.background.delay_changed)
         self.loading = Loading(self)
+        self.has_loaded = False
+        """Whether the start has loaded all data. Until then, no data file may be replaced."""
+        self.on_loaded: list[Callable[[], None]] = []
+        """Callbacks that run once `has_loaded` is set, before any client is served. May raise StartError."""
         self.handover: Handover | None = None
         """The data that `start` loads instead of the RDB file."""
         self.persistence = Snapshots(self)
@@ -172,6 +176,11 @@ class Server:
     def stopped(self) -> asyncio.Event:
         """An event that is set when the server has ended."""
         return self.stopping.stopped
+
+    @property
+    def has_whole_dataset(self) -> bool:
+        """Whether the data may be saved: the start has loaded it, and no other load is replacing it."""
+        return self.has_loaded and not self.loading.is_active
 
     @property
     def is_frozen(self) -> bool:
@@ -322,8 +331,14 @@ class Server:
         else:
             await load_snapshot(self, handover, is_replica=self.starts_as_replica)
         self.append_only.loaded()
-        if self.cluster is not None and not self.stopped.is_set():
+        if self.stopped.is_set():
+            return
+        if self.cluster is not None:
             check_databases(self)
+        self.has_loaded = True
+        for callback in self.on_loaded:
+            callback()
+        if self.cluster is not None:
             if self.slot_migrations is not None:
                 self.slot_migrations.data_loaded()
             self.cluster.data_loaded()

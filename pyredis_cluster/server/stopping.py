@@ -126,7 +126,7 @@ class Stopping:
         if not all(keep(force) for keep in self.before_saving):
             return False
         # An incompletely loaded dataset must not replace the file.
-        if save is False or server.loading.is_active or server.config.is_sentinel:
+        if save is False or not server.has_whole_dataset:
             return True
         if not save and not server.config.save_points:
             return True

@@ -14,12 +14,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.cli.up.own_file import only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
+from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -29,7 +31,10 @@ _MARK_TEXT = "The append-only file ends at the time of this file. Snapshots from
 
 
 class UpServer(Server):
-    """A server that loads its newest data first, and then turns the AOF on or off as `appendonly` says."""
+    """A server that loads its newest data first, and then turns the AOF on or off as `appendonly` says.
+
+    Raises OSError if the files do not show which data is newest.
+    """
 
     def __init__(self, config: Config, loop: asyncio.AbstractEventLoop, **rest: Any) -> None:
         self._wants_aof = config.flag("appendonly")
@@ -38,7 +43,7 @@ class UpServer(Server):
         super().__init__(config, loop, **rest)
         self.inherited: Config | None = None
         """The configuration without the node's own file. CONFIG REWRITE saves the differences from it."""
-        self._is_marked = os.path.exists(self._mark)
+        self._is_marked = exists(self._mark)
         config.on_change("appendonly", self._aof_switched)
         self.append_only.on_synced.append(self._aof_written)
         self._is_aof_paused = False
@@ -53,6 +58,7 @@ class UpServer(Server):
             self.config.put("appendonly", self._wants_aof)
         except ApplyError:
             raise StartError from None
+        self._aof_written()
 
     def shutdown(self, *, save: bool | None, now: bool, force: bool) -> bool:
         """Shut the server down; see `Server.shutdown`.
@@ -60,9 +66,12 @@ class UpServer(Server):
         Redis refuses to shut down while the first AOF is being written. This server saves a snapshot instead,
         which the next start loads.
         """
-        if force or self.is_kept or self.config.is_sentinel or self.loading.is_active:
+        if force or self.is_kept or not self.has_whole_dataset:
             return super().shutdown(save=save, now=now, force=force)
-        self.config.put("appendonly", False)
+        try:
+            self.config.put("appendonly", False)
+        except ApplyError:
+            return False
         self._is_aof_paused = True
         return super().shutdown(save=True, now=now, force=False)
 
@@ -89,28 +98,34 @@ class UpServer(Server):
         return self.config.locate(self.config.in_directory(_MARK))
 
     def _aof_switched(self) -> None:
-        if not self.config.flag("appendonly") and _has_aof(self.config):
-            # Writing the mark file may fail, for example if the disk is full. The next start may then load an
-            # old AOF, but there is no way to report that here.
-            with contextlib.suppress(OSError), open(self._mark, "w", encoding="ascii") as file:
-                file.write(_MARK_TEXT)
+        """Write the mark when a complete AOF is turned off. Raises ApplyError, which keeps the AOF on."""
+        # An existing mark keeps its time: the AOF on disk still ends there.
+        if self.config.flag("appendonly") or self._is_marked:
+            return
+        try:
+            if _has_aof(self.config):
+                self.disk.replace_content(self._mark, _MARK_TEXT.encode())
                 self._is_marked = True
+        except OSError as error:
+            # Without the mark, the next start would prefer the AOF to all later snapshots.
+            self.log.warning(f"Cannot note in {_MARK} that the AOF is turned off: {error.strerror}")
+            raise ApplyError("Unable to turn off AOF. Check server logs.") from None
 
     def _aof_written(self) -> None:
         if self._is_marked and self.append_only.has_all_data:
-            self._is_marked = False
-            with contextlib.suppress(OSError):
-                os.unlink(self._mark)
+            with contextlib.suppress(OSError):  # The next fsync tries again.
+                Path(self._mark).unlink(missing_ok=True)
+                self._is_marked = False
 
 
 def is_aof_newest(config: Config) -> bool:
-    """Whether the AOF, and not the snapshot, has the newest data of a server that is about to start."""
+    """Whether the AOF, and not the snapshot, has the newest data of a starting server. Raises OSError."""
     if not _has_aof(config):
-        return config.flag("appendonly") and not os.path.exists(config.path("dbfilename"))
+        return config.flag("appendonly") and not exists(config.path("dbfilename"))
     try:
         turned_off = os.stat(config.in_directory(_MARK)).st_mtime_ns
         return os.stat(config.path("dbfilename")).st_mtime_ns < turned_off
-    except OSError:
+    except FileNotFoundError:
         return True
 
 
@@ -119,7 +134,7 @@ def mark_old_aof(config: Config) -> None:
 
     This is done only if the snapshot is newer than the AOF: the AOF was then off when the server ended.
     """
-    if not _has_aof(config) or os.path.exists(config.in_directory(_MARK)):
+    if not _has_aof(config) or exists(config.in_directory(_MARK)):
         return
     with contextlib.suppress(OSError):
         files = [
@@ -138,16 +153,16 @@ def _aof_directory(config: Config) -> str:
 
 
 def _has_aof(config: Config) -> bool:
-    """Whether there are files of an AOF.
+    """Whether there are files of an AOF. Raises OSError.
 
     Files without a manifest count too: they cannot be loaded, and the start reports that.
     """
     name = config.text("appendfilename")
-    if os.path.exists(config.locate(config.in_directory(name))):
+    if exists(config.locate(config.in_directory(name))):
         return True  # the single AOF file of Redis before version 7
     try:
         names = os.listdir(config.locate(config.in_directory(_aof_directory(config))))
-    except OSError:
+    except (FileNotFoundError, NotADirectoryError):
         return False
     # If the first rewrite is interrupted, it leaves only a base file. That does not count as an AOF yet.
     return any(each.startswith(name) and (each.endswith((".manifest", ".incr.aof"))) for each in names)

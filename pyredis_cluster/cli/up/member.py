@@ -62,6 +62,8 @@ class UpNode(LocalNode):
         """Gives the present path of a file of the node."""
         self._lines = Lines()
         self._warnings = RecentWarnings()
+        self._is_starting = True
+        """Whether the start of all nodes is unfinished."""
 
     def _new_server(self) -> UpServer:
         options, plan = after_move(self._options, self._plan, self.locate)
@@ -89,11 +91,13 @@ class UpNode(LocalNode):
 
     def fall_silent(self) -> None:
         """Hold back log lines, and report no events, while all nodes start."""
+        self._is_starting = True
         self._lines.hold()
         self.report_to(None)
 
     def speak(self) -> None:
         """Print the log lines that were held back, and report events from now on."""
+        self._is_starting = False
         if self._plan.is_sentinel:
             self._lines.keep_only(0)  # They name the servers, as the table of `up` does.
         self._lines.release()
@@ -116,10 +120,15 @@ class UpNode(LocalNode):
     def will_save(self, signal_name: str) -> bool:
         """Whether the server has keys that `shut_down` will write to a snapshot."""
         server = self.server
-        if server.loading.is_active or not server.state.keyspace.key_count():
+        if not server.has_whole_dataset or not server.state.keyspace.key_count():
             return False
-        save, _ = shutdown_options(server.config, signal_name, keeps=self._options.directory is not None)
+        save, _ = self._shutdown_options(signal_name)
         return bool(server.config.save_points) if save is None else save
+
+    def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
+        if self._is_starting and not self.server.persistence.changes_since_save:
+            return False, True  # An unfinished start leaves the files as they are.
+        return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
     def save_seed(self) -> None:
         """Write a primary's snapshot if that is how it keeps its data. Raises StartError."""
@@ -144,11 +153,10 @@ class UpNode(LocalNode):
         self.report_to(None)
         if not self.is_up:
             return None
-        keeps = self._options.directory is not None
-        if not keeps:
+        if self._options.directory is None:
             self.server.log.set_level("nothing")  # The user has just asked for the shutdown.
         self._warnings.take()
-        save, is_forced = shutdown_options(self.server.config, signal_name, keeps=keeps)
+        save, is_forced = self._shutdown_options(signal_name)
         return self._save_and_end(save, force=force or is_forced)
 
     def _save_and_end(self, save: bool | None, *, force: bool) -> SaveFailure | None:

@@ -23,6 +23,7 @@ from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_PORT_OFFSET
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.net.sockets import loopback_addresses
+from pyredis_cluster.server.storage.files import exists
 from pyredis_cluster.server.tls.certificates import certificates_in
 from pyredis_cluster.version import DEFAULT
 
@@ -464,7 +465,7 @@ def _require_writable(home: str) -> None:
 def node_config(options: UpOptions, node: NodePlan) -> Config:
     """The configuration of a node that has data, which means any but a sentinel. Raises UpError."""
     inherited = inherited_config(options, node)
-    if not os.path.exists(node.conf_file):
+    if not exists(node.conf_file):
         return inherited
     config = _load_for_node(options, node, node.conf_file)
     # Earlier versions saved all users and `masterauth`, with passwords that may have been replaced since.

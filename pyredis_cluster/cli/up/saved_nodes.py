@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
 from pyredis_cluster.cli.up.sentinels import saved_primary
+from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -28,7 +29,7 @@ class SavedNodes(NamedTuple):
 def saved_nodes(options: UpOptions, directory: str, config: Config) -> SavedNodes:
     """The nodes in `directory`. `config` is the configuration that they share. Raises OSError and UpError."""
     first_ports = options.shape.ports
-    deleted = [port for port in first_ports if not os.path.exists(os.path.join(directory, str(port)))]
+    deleted = [port for port in first_ports if not exists(os.path.join(directory, str(port)))]
     if set(deleted).issuperset(options.shape.server_ports):  # No data is left, so all start as new nodes.
         return SavedNodes(list(first_ports), [])
     if options.shape.is_cluster:

@@ -7,7 +7,6 @@ file. So nodes that are restarted with the same `--dir` keep their latest roles.
 from __future__ import annotations
 
 import ipaddress
-import os
 import random
 import re
 from collections.abc import Mapping, Sequence
@@ -30,6 +29,7 @@ from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
 from pyredis_cluster.sentinel.initial_config import known_lines
+from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -52,7 +52,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     for node in servers:
         # Correct the role in each file: if a failover happened just before the nodes ended, the file of the
         # old primary may still lack its `replicaof` line.
-        if is_agreed or not os.path.exists(node.conf_file):
+        if is_agreed or not exists(node.conf_file):
             is_primary = node.port == primary_port
             _set_line(node.conf_file, ("replicaof",), "" if is_primary else f"{options.host} {primary_port}")
     if not sentinels:
@@ -61,7 +61,7 @@ def found_group(options: UpOptions, plans: Sequence[NodePlan]) -> None:
     login = login_after_rewrite(config, inherited, SENTINELS, "sentinels")
     ids = {node.port: f"{random.randrange(_ID_COUNT):040x}" for node in sentinels}
     for node in sentinels:
-        if not os.path.exists(node.conf_file):
+        if not exists(node.conf_file):
             _write_new_file(options, node, primary_port, ids)
         _apply_options(options, node.conf_file, login)
 
@@ -114,7 +114,7 @@ def rename_master(plans: Sequence[NodePlan], old: str, new: str) -> None:
     """Replace the master name in the files of the sentinels. Raises OSError and UpError."""
     with_old_name = re.compile(rf"^(sentinel \S+ ){re.escape(old)}(?= )", re.MULTILINE)
     for node in plans:
-        if node.is_sentinel and os.path.exists(node.conf_file):
+        if node.is_sentinel and exists(node.conf_file):
             text = "".join(_read(node.conf_file))
             write_privately(node.conf_file, with_old_name.sub(lambda found: found[1] + new, text))
 
@@ -124,7 +124,7 @@ def saved_primary(options: UpOptions, plans: Sequence[NodePlan]) -> int:
     sentinels = [node for node in plans if node.is_sentinel]
     if port := _agreed_primary(sentinels, options.monitoring.master_name):
         return port
-    saved = [node for node in plans if not node.is_sentinel and os.path.exists(node.conf_file)]
+    saved = [node for node in plans if not node.is_sentinel and exists(node.conf_file)]
     followed = {node.port: _values(node.conf_file, ("replicaof",)) for node in saved}
     ports = [port for port, address in followed.items() if not address]
     ports += [int(address[-1]) for address in followed.values() if address and address[-1].isdecimal()]
@@ -172,7 +172,7 @@ def _set_line(path: str, name: tuple[str, ...], value: str) -> None:
     lines = [line for line in old if tuple(_words(line)[: len(name)]) != name]
     if value:
         lines.append(f"{' '.join(name)} {value}\n")
-    if lines != old or not os.path.exists(path):
+    if lines != old or not exists(path):
         write_privately(path, "".join(lines))
 
 

@@ -325,9 +325,10 @@ class AppendOnlyFile(AppendOnly):
 
     def _switch(self) -> None:
         wanted = self.is_enabled
+        is_loading = not self._server.has_loaded or self._state.gate & GATE_LOADING
         if not wanted:
             self.stop()
-        elif self._mode is _Mode.OFF and not self._state.gate & GATE_LOADING and not self._turn_on():
+        elif self._mode is _Mode.OFF and not is_loading and not self._turn_on():
             raise ApplyError("Unable to turn on AOF. Check server logs.")
 
     def _turn_on(self) -> bool:

@@ -19,6 +19,18 @@ KEEPS_OPEN_FILES = sys.platform == "win32"
 _RENAME_DELAYS_S = (0.001, 0.004, 0.015, 0.03, 0.05, 0.1, 0.3)
 
 
+def exists(path: str) -> bool:
+    """Whether a file or directory exists. Raises OSError if that cannot be told, unlike `os.path.exists`.
+
+    Data that is only out of reach must not pass for missing: the next save would replace it.
+    """
+    try:
+        os.stat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    return True
+
+
 def rename(source: str, target: str) -> None:
     """Rename a closed file, and replace `target` if it exists. Raises OSError.
 

@@ -92,6 +92,9 @@ class Snapshots(interface.Snapshots):
         from pyredis_cluster.persistence.rdb.form import rdb_at_once
 
         server = self._server
+        if not server.has_whole_dataset:
+            server.log.warning("Not saving the DB, because it is not completely loaded.")
+            return False
         server.state.deliver_effects()
         file = self._file = self._new_file(waits=True)
         delay_s = self._key_delay_s()
@@ -176,7 +179,7 @@ class Snapshots(interface.Snapshots):
 
     def all_flushed(self) -> None:
         server = self._server
-        if server.loading.is_active:
+        if not server.has_whole_dataset:
             return
         if self.is_saving:
             server.background.cancel()
@@ -345,7 +348,7 @@ class Snapshots(interface.Snapshots):
 
     def _save_if_due(self, now_ms: int) -> None:
         server = self._server
-        if server.background.is_active or server.loading.is_active:
+        if server.background.is_active or not server.has_whole_dataset:
             return
         now_s = now_ms // 1000
         may_try = self.last_save_ok or now_s - self._last_try_s > _RETRY_DELAY_S
