@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.migrate import Migrations
     from pyredis_cluster.server.sentinel.driver import SentinelDriver
     from pyredis_cluster.server.storage.handover import Handover
+    from pyredis_cluster.server.storage.import_log import ImportLog
     from pyredis_cluster.system import Clock, Disk, Programs, Random
 
 
@@ -138,6 +139,7 @@ class Server:
         """The data that `start` loads instead of the RDB file."""
         self.persistence = Snapshots(self)
         self.append_only = AppendOnlyFile(self)
+        self.import_log: ImportLog | None = None
         self.cluster: ClusterDriver | None = None
         self.slot_migrations: MigrationDriver | None = None
         self.sentinel: SentinelDriver | None = None
@@ -605,6 +607,8 @@ class Server:
         self.loading.abort()
         self.background.abandon()
         self.append_only.release()
+        if self.import_log is not None:
+            self.import_log.close()
         self.freezer.abandon()
         self.listeners.close()
         if self.cluster is not None:

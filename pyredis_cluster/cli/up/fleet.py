@@ -64,6 +64,8 @@ class Fleet(Place[Any]):
         """What else is unusual about the nodes after a restart."""
         self.load_summary = ""
         """How many keys --load has brought."""
+        self.dropped_notes: list[str] = []
+        """Which saved keys the start has dropped, and where copies are."""
         self._stop_progress: StopProgress | None = None
         self.is_stopped = False
         self.goes_on = False
@@ -142,6 +144,10 @@ class Fleet(Place[Any]):
         if self.options.load and self.is_kept:
             for node in self.deployment.nodes:  # No later start will load the files again.
                 await node.call(UpNode.save_seed)
+        if self.is_kept and self.options.shape.is_cluster:
+            from pyredis_cluster.cli.up.moved_keys import review_moved_keys
+
+            self.dropped_notes = await review_moved_keys(self.deployment.running)
         self.timeline.begin()
         await self._examine()
 

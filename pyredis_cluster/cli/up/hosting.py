@@ -38,6 +38,11 @@ from pyredis_cluster.cli.up.seed_directory import (
     undo_unfinished_load,
     unused_dump_notes,
 )
+from pyredis_cluster.cli.up.sentinel_backup import (
+    backing_up_sentinels,
+    discard_sentinel_backup,
+    restore_sentinels,
+)
 from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
@@ -70,8 +75,9 @@ class Nodes:
 
     @property
     def load_notes(self) -> list[str]:
-        """After the start, which files were loaded, and which were not."""
-        return [self.fleet.load_summary] if self.fleet.load_summary else list(self.unloaded)
+        """After the start, which files were loaded, which were not, and which keys were dropped."""
+        loaded = [self.fleet.load_summary] if self.fleet.load_summary else self.unloaded
+        return [*loaded, *self.fleet.dropped_notes]
 
     async def start(self) -> None:
         """Start all nodes, and wait until they are ready, were stopped, or run with `fleet.problems`.
@@ -91,6 +97,7 @@ class Nodes:
         if not self.fleet.is_stopped:
             finish_load(self.directory)
             remember(self.options.directory, self.to_remember)
+            discard_sentinel_backup(self.directory)
             end_first_start(self.directory)
 
     def stop(self) -> None:
@@ -116,6 +123,8 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
     follow_installation()
     try:
         options, unloaded = _with_files_to_load(options)
+        if options.directory is not None:
+            restore_sentinels(options.directory)
         last = remembered(options.directory)
         dropped: list[str] = []
         if last is not None:
@@ -125,11 +134,14 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
         for note in dropped:
             complain(note)
         chosen, options = options, with_bind_of_file(options)
-        with loading_into(options), _directory(options.directory) as directory:
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(loading_into(options))
+            directory = stack.enter_context(_directory(options.directory))
             if options.tls:
                 options = _with_certificates(options, directory)
             config = shared_config(options)
             require_possible(options, config)
+            start = this_start(chosen, options.host, config)
             if last is None:
                 plans, left_out = plan(options, directory), list[str]()
                 begin_first_start(directory, plans, config.text("cluster-config-file"))
@@ -137,8 +149,9 @@ def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]
                 require_same_data(last, options, config)
                 ports, left_out = saved_nodes(options, directory, config)
                 plans = plan(options, directory, ports)
+                if start != last:
+                    stack.enter_context(backing_up_sentinels(directory, plans))
                 _update_files(last, options, plans)
-            start = this_start(chosen, options.host, config)
             notes = left_out + notes_of(options, config, last)
             make_fleet = launch(options, plans)
             return run_loop(
@@ -224,8 +237,6 @@ def _update_files(last: LastStart, options: UpOptions, plans: Sequence[NodePlan]
     name = options.monitoring.master_name
     if name != last.monitoring.master_name:
         rename_master(plans, last.monitoring.master_name, name)
-        # The files have the new name now, even if this start fails.
-        remember(options.directory, replace(last, monitoring=replace(last.monitoring, master_name=name)))
 
 
 def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:

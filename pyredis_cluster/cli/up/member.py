@@ -71,6 +71,8 @@ class UpNode(LocalNode):
         log, self._warnings = start_log(config, plan, self._lines, self._clock)
         wants_aof = config.flag("appendonly")
         server = self._make(config, log)
+        if options.directory is not None and not config.is_sentinel:
+            _protect_saved_keys(server)
         if config.config_file and not config.is_sentinel:
             server.inherited = inherited_config(options, plan)
             for name in {"masterauth", "masteruser"} - config.origins.keys():
@@ -175,6 +177,22 @@ class UpNode(LocalNode):
             return SaveFailure(cannot_save(self.host, self.port, reasons), goes_on=True)
         server.shutdown(save=save, now=True, force=True)
         return SaveFailure(not_saved(self.host, self.port, reasons), goes_on=False)
+
+
+def _protect_saved_keys(server: UpServer) -> None:
+    """Keep the keys that one node has saved on disk when this server takes them over."""
+
+    def save_soon() -> None:
+        # The next start would copy this server's older snapshot over that of the old primary.
+        if server.config.save_points and not server.config.flag("appendonly"):
+            server.persistence.schedule_save()
+
+    server.replication_roles.on_promotion.append(save_soon)
+    if server.config.flag("cluster-enabled"):
+        # Imported here, because only a cluster with --dir needs it.
+        from pyredis_cluster.cli.up.moved_keys import protect_moved_keys
+
+        protect_moved_keys(server)
 
 
 def start_failure(host: str, port: int, warnings: list[str]) -> str:

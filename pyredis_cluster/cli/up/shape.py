@@ -19,7 +19,7 @@ MASTER_NAME = "mymaster"
 DOWN_AFTER_MS = 5000
 """How long a primary may be silent by default before the sentinels or the endpoint replace it."""
 
-_FILE_NAME = "cluster.json"
+LAST_START_FILE = "cluster.json"
 _ENCODING = "latin-1"
 """The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
@@ -129,7 +129,7 @@ def remembered(directory: str | None) -> LastStart | None:
     """Read the options of the last start from a directory; None for a new directory. Raises UpError."""
     if directory is None:
         return None
-    path = os.path.join(directory, _FILE_NAME)
+    path = os.path.join(directory, LAST_START_FILE)
     try:
         # Read as bytes, because `json` then detects the encoding.
         with open(path, "rb") as file:
@@ -172,7 +172,7 @@ def remember(directory: str | None, start: LastStart) -> None:
     options = asdict(start)
     shape = options.pop("shape")
     options["directives"] = start.directives.decode(_ENCODING)
-    path = os.path.join(directory, _FILE_NAME)
+    path = os.path.join(directory, LAST_START_FILE)
     # The directives may contain passwords.
     write_privately(path, json.dumps(shape | {"options": options}) + "\n")
 

@@ -128,6 +128,10 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
     key is created. Raises BUSYKEY if the key exists and REPLACE is not given, and errors for an invalid
     payload; nothing has changed then.
     """
+    return _restore(call, argv, is_import=False)
+
+
+def _restore(call: Call, argv: list[bytes], *, is_import: bool) -> Reply:
     options = _parse(argv) if len(argv) > 4 else _NO_OPTIONS
     key = argv[1]
     db = call.db
@@ -154,6 +158,8 @@ def restore(call: Call, argv: list[bytes]) -> Reply:
             db.changed(key, NOTIFY_GENERIC, b"del")
             call.propagate(deletion(lazily=keyspace.lazy_free.server_del), key)
         return OK
+    if is_import and call.server.log_import is not None:
+        call.server.log_import(db.index, key, when_ms, argv[3])
     old = db.add_replacing(key, value)
     if when_ms:
         db.set_expire(key, when_ms)
@@ -196,4 +202,4 @@ def restore_asking(call: Call, argv: list[bytes]) -> Reply:
     Creates a key as RESTORE does, even in a slot that this node is still importing. MIGRATE sends this
     command.
     """
-    return restore(call, argv)
+    return _restore(call, argv, is_import=not call.session.obeys)

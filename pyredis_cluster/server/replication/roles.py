@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_LINK_DOWN, GATE_WRITABLE_REPLICA
@@ -43,6 +43,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
 
         It is acknowledged again after that sync.
         """
+        self.on_promotion: list[Callable[[], None]] = []
+        """Callbacks that run when this server has stopped being a replica."""
         state.replication_roles = self
         server.append_only.on_synced.append(self._disk_synced)
         server.replicas.on_acknowledged.append(self._check_failover_soon)
@@ -176,6 +178,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
             self._state.replicas.history_changed()
         if self._state.append_only is not None:
             self._state.append_only.restart()
+        for callback in self.on_promotion:
+            callback()
 
     def resume_from(self, replid: str, offset: int, database: int) -> None:
         self._state.replication.adopt(replid, offset)

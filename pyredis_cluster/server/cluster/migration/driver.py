@@ -251,10 +251,21 @@ class MigrationDriver(SlotMigrations):
         return Facts(
             may_snapshot=not self._server.background.is_active,
             may_pause=not self.prevents_pause and job.name not in self._held,
-            may_take_over=not self.prevents_takeover,
+            may_take_over=not self.prevents_takeover and self._log_imported_keys(job),
             may_write=not self._state.pauses.is_active,
             has_turn=self.migrations.has_turn(job),
         )
+
+    def _log_imported_keys(self, job: Job) -> bool:
+        """Write the keys of an import that is about to take over to the log. Return False for an error."""
+        import_log = self._server.import_log
+        if import_log is None or not job.is_import or job.phase is not Phase.GRANTED:
+            return True
+        try:
+            import_log.add_slots(job.slots)
+        except CommandError:
+            return False
+        return True
 
     # Carrying out the actions that migrations request
 

@@ -1,0 +1,110 @@
+"""Brings the keys of a cluster in line with its slots, at a start after a reshard and `kill -9`.
+
+A node saves its slots at once, and its keys only at the next save point. So the new owner of a slot restores
+the keys from its `ImportLog`, and the old owner sets its outdated copies aside. When all nodes run, a copy
+stays only of the keys that no node has, and the user is told.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.persistence.aof.stream import AofFormatError
+from pyredis_cluster.server.cluster.effects import delete_keys
+from pyredis_cluster.server.errors import StartError, StateError
+from pyredis_cluster.server.storage.import_log import ImportLog
+from pyredis_cluster.server.storage.key_files import DumpedKey, decode_keys, dump_slots, encode_keys
+
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.node import LocalNode, Member
+    from pyredis_cluster.server.server import Server
+
+_SET_ASIDE: Final = "moved-keys.aof"
+
+Location = tuple[int, bytes]
+"""The number of a database, and a key."""
+
+
+def protect_moved_keys(server: Server) -> None:
+    """Make a cluster node that is not started yet log the keys it imports, and recover from its log."""
+    import_log = server.import_log = ImportLog(server)
+    server.state.log_import = import_log.add
+
+    def recover() -> None:
+        try:
+            imported = import_log.read_uncovered()
+            if not server.starts_as_replica:
+                apply_unchecked(server, [request for key in imported for request in key.requests()])
+                _set_foreign_keys_aside(server)
+        except (OSError, AofFormatError, StateError) as error:
+            server.log.warning(f"Cannot recover the keys of moved slots: {error}")
+            raise StartError from None
+
+    server.on_loaded.append(recover)
+
+
+def _set_foreign_keys_aside(server: Server) -> None:
+    """Move the keys in the slots of other nodes from the keyspace to a file."""
+    assert server.cluster is not None
+    cluster, keyspace = server.cluster.core.state, server.state.keyspace
+    foreign = tuple(
+        slot
+        for slot in keyspace.occupied_slots()
+        if cluster.slots[slot] not in (None, cluster.myself) and slot not in cluster.importing_from
+    )
+    if foreign:
+        keys = [*_read_set_aside(server), *dump_slots(keyspace, foreign)]
+        server.disk.replace_content(server.config.in_directory(_SET_ASIDE), encode_keys(keys))
+        delete_keys(server.state, foreign)
+
+
+def _read_set_aside(server: Server) -> list[DumpedKey]:
+    try:
+        return decode_keys(server.disk.read(server.config.in_directory(_SET_ASIDE)))
+    except FileNotFoundError:
+        return []
+
+
+async def review_moved_keys(nodes: Sequence[Member]) -> list[str]:
+    """Discard the keys that were set aside if a node has them. Return notes on the others. Raises OSError."""
+    notes = []
+    for node in nodes:
+        missing = await node.call(_list_set_aside)
+        if not missing:
+            continue
+        for other in nodes:
+            missing = await other.call(_find_missing, missing)
+        if path := await node.call(_keep_only, missing):
+            notes.append(
+                f"Node {node.host}:{node.port} has dropped {counted(len(missing), 'key')} of slots that have"
+                f" moved, and the new owner lacks them. `up --load` reads the copy in {path}."
+            )
+    return notes
+
+
+def _list_set_aside(node: LocalNode) -> set[Location]:
+    return {(each.database, each.key) for each in _read_set_aside(node.server)}
+
+
+def _find_missing(node: LocalNode, locations: set[Location]) -> set[Location]:
+    """Return the locations at which this node has no key. A replica's keys may be outdated."""
+    if node.is_replica:
+        return locations
+    databases = node.server.state.keyspace.databases
+    return {(number, key) for number, key in locations if key not in databases[number].values}
+
+
+def _keep_only(node: LocalNode, missing: set[Location]) -> str:
+    """Replace the keys that were set aside by a lasting copy of the missing ones. Return its path, if any."""
+    server = node.server
+    path = ""
+    if missing:
+        path = server.config.in_directory(f"dropped-keys-{time.time_ns() // 1_000_000}.aof")
+        keys = [each for each in _read_set_aside(server) if (each.database, each.key) in missing]
+        server.disk.replace_content(path, encode_keys(keys))
+    server.disk.remove(server.config.in_directory(_SET_ASIDE))
+    return path

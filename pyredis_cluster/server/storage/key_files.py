@@ -1,0 +1,59 @@
+"""Files of RESTORE commands, which hold some keys of a cluster node apart from its snapshot."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import product
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from pyredis_cluster.persistence.aof.stream import CommandReader
+from pyredis_cluster.protocol.command_stream import encode_requests
+
+if TYPE_CHECKING:
+    from pyredis_cluster.keyspace.keyspace import Keyspace
+
+_READ_BYTES: Final = 1 << 20
+
+
+class DumpedKey(NamedTuple):
+    """A key with its DUMP payload. `expires_ms` is a Unix time, or 0 without a TTL."""
+
+    database: int
+    key: bytes
+    expires_ms: int
+    payload: bytes
+
+    def requests(self) -> list[list[bytes]]:
+        """The requests that write the key."""
+        return [
+            [b"SELECT", b"%d" % self.database],
+            [b"RESTORE", self.key, b"%d" % self.expires_ms, self.payload, b"REPLACE", b"ABSTTL"],
+        ]
+
+
+def dump_slots(keyspace: Keyspace, slots: Iterable[int]) -> Iterator[DumpedKey]:
+    """Yield the keys of these slots, in all databases. O(size of the keys)."""
+    # Imported here, because it brings the code of all types.
+    from pyredis_cluster.persistence.rdb.dump import dump_payload
+
+    for slot, database in product(slots, keyspace.databases):
+        for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot)):
+            payload = dump_payload(database.values[key].for_dump(), compress=False)
+            yield DumpedKey(database.index, key, database.expires.get(key, 0), payload)
+
+
+def encode_keys(keys: Iterable[DumpedKey]) -> bytes:
+    """Return the content of a file with these keys, in the format of an AOF."""
+    return encode_requests(request for key in keys for request in key.requests())
+
+
+def decode_keys(content: bytes | memoryview) -> list[DumpedKey]:
+    """Return the keys in a file, without an incomplete last one. Raises AofFormatError."""
+    reader = CommandReader(content)
+    requests = []
+    while batch := reader.read(_READ_BYTES):
+        requests += batch
+    return [
+        DumpedKey(int(select[1]), restore[1], int(restore[2]), restore[3])
+        for select, restore in zip(requests[::2], requests[1::2], strict=False)
+    ]
