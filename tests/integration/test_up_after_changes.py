@@ -411,3 +411,100 @@ def test_run_with_sentinels_at_a_host_name(tmp_path):
     )
     command = ("sh", "-c", "echo $REDIS_MASTER_NAME $REDIS_SENTINEL_PASSWORD")
     assert run(OURS, "run", *options, "--", *command, directory=tmp_path) == (0, "shop pw\n")
+
+
+def data_files(laptop):
+    files = (laptop.directory / "kept").rglob("*")
+    return {path: path.read_bytes() for path in files if path.suffix in (".rdb", ".aof", ".json")}
+
+
+@either_way
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_a_refused_start_changes_no_data_file(laptop, way, appendonly):
+    laptop.new_cluster("--replicas", 0, "--redis-version", "8.0", "--appendonly", appendonly)
+    laptop.ask(1, "JSON.SET", "c", "$", "1")
+    laptop.stop()
+    before = data_files(laptop)
+    code, output = run(
+        OURS, "up", "--dir", "kept", "--redis-version", "7.2", *way, directory=laptop.directory
+    )
+    assert code == 1, output
+    assert data_files(laptop) == before
+    laptop.assert_ready_with_all_keys(laptop.up())
+
+
+def test_a_refused_start_leaves_the_options_of_the_sentinels(laptop):
+    laptop.up("--sentinels", 1, "--replicas", 1)
+    laptop.stop()
+    (laptop.folder(0) / "dump.rdb").rename(laptop.directory / "dump.rdb")
+    (laptop.folder(0) / "dump.rdb").write_bytes(b"REDIS0011 cut")
+    options = ("--master-name", "other", "--sentinel-password", "secret")
+    assert run(OURS, "up", "--dir", "kept", *options, directory=laptop.directory)[0] == 1
+    (laptop.directory / "dump.rdb").replace(laptop.folder(0) / "dump.rdb")
+    laptop.up()
+    assert laptop.ask(2, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == ["127.0.0.1", str(laptop.port)]
+
+
+def move_saved_keys(laptop, *options, how=()):
+    """Save two keys on the first node, and move their slot to the second."""
+    laptop.up("--replicas", 0, *options)
+    laptop.ask(0, "MSET", "{b}kept", 1, "{b}changed", 1)
+    laptop.ask(0, "SAVE")
+    laptop.ask(0, "FAULT", "MIGRATE", "KEY", "b", *how)
+
+
+def kill_and_restart(laptop):
+    laptop.process.signal(signal.SIGKILL)
+    laptop.process.wait()
+    return laptop.up()
+
+
+@pytest.mark.parametrize("source_saves", [False, True])
+@pytest.mark.parametrize(
+    ("options", "how"),
+    [((), ()), (("--redis-version", "8.4"), ("ATOMIC",)), (("--valkey-version", "9.0"), ("ATOMIC",))],
+)
+def test_saved_keys_survive_a_reshard_and_a_kill(laptop, options, how, source_saves):
+    move_saved_keys(laptop, *options, how=how)
+    if source_saves:
+        laptop.ask(0, "SAVE")
+    kill_and_restart(laptop)
+    assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == ["1", "1"]
+    assert laptop.ask(0, "DBSIZE") == 0
+    assert "dropped" not in laptop.process.text()
+    laptop.administer("check", laptop.address(0))
+
+
+def test_an_import_log_that_a_snapshot_covers_is_not_replayed(laptop):
+    move_saved_keys(laptop)
+    (log,) = laptop.folder(1).glob("imported-keys-*")
+    content = log.read_bytes()
+    laptop.ask(1, "SET", "{b}changed", 2)
+    laptop.ask(1, "SAVE")
+    assert not log.exists()
+    log.write_bytes(content)
+    kill_and_restart(laptop)
+    assert laptop.ask(1, "GET", "{b}changed") == "2"
+
+
+def test_a_key_that_the_new_owner_lacks_is_reported_with_a_copy(laptop):
+    move_saved_keys(laptop)
+    laptop.ask(1, "DEL", "{b}changed")
+    laptop.ask(1, "SAVE")
+    kill_and_restart(laptop)
+    assert laptop.ask(1, "MGET", "{b}kept", "{b}changed") == ["1", None]
+    assert "has dropped 1 key of slots that have moved" in laptop.process.text()
+    laptop.stop()
+    (copy,) = laptop.folder(0).glob("dropped-keys-*")
+    laptop.up("--dir", "other", "--standalone", "--load", copy)
+    assert laptop.ask(0, "MGET", "{b}kept", "{b}changed") == [None, "1"]
+
+
+def test_saved_keys_survive_a_failover_and_a_kill(laptop):
+    laptop.up("--standalone", "--replicas", 1)
+    laptop.ask(0, "SET", "saved", 1)
+    laptop.ask(0, "SAVE")
+    laptop.ask(0, "FAULT", "FAILOVER")
+    wait_until(lambda: b"saved" in (laptop.folder(1) / "dump.rdb").read_bytes())
+    assert role_of(kill_and_restart(laptop), laptop.port + 1) == "primary"
+    assert laptop.ask(1, "GET", "saved") == "1"

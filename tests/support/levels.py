@@ -27,7 +27,7 @@ _LONG_IN_LEVEL_2 = (
     *("released/*", "test_tool_pages.py", "test_rule_examples.py"),
     *("integration/test_tutorial_*", "integration/test_cluster_by_hand.py"),
     *("guest/test_fakeredis.py", "unit/testing/test_existing_suites.py", "unit/finders/*"),
-    "traces/test_effects.py",
+    *("traces/test_effects.py", "durability/*"),
 )
 """All other long tests belong to level 3."""
 _LONGEST = ("*/test_tutorial_*", "*/test_cluster_*_mixed.py", "*/test_nemesis.py")

@@ -47,6 +47,7 @@ class UpServer(Server):
         config.on_change("appendonly", self._aof_switched)
         self.append_only.on_synced.append(self._aof_written)
         self._is_aof_paused = False
+        self._loaded_dirty = 0
         self.stopping.on_resume.append(self._resume_aof)
 
     async def start(self) -> None:
@@ -54,6 +55,7 @@ class UpServer(Server):
         await super().start()
         if self.stopped.is_set() or self.config.is_sentinel:
             return
+        self._loaded_dirty = self.state.keyspace.dirty
         try:
             self.config.put("appendonly", self._wants_aof)
         except ApplyError:
@@ -92,6 +94,11 @@ class UpServer(Server):
     def is_kept(self) -> bool:
         """Whether a normal shutdown keeps all data. False while the AOF is on, but not complete yet."""
         return not self.append_only.is_enabled or self.append_only.has_all_data
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether any key was written since the start has loaded the data."""
+        return self.has_loaded and self.state.keyspace.dirty > self._loaded_dirty
 
     @property
     def _mark(self) -> str:

@@ -128,7 +128,8 @@ class UpNode(LocalNode):
         return bool(server.config.save_points) if save is None else save
 
     def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
-        if self._is_starting and not self.server.persistence.changes_since_save:
+        assert isinstance(self.server, UpServer)
+        if self._is_starting and not self.server.has_changes:
             return False, True  # An unfinished start leaves the files as they are.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 

@@ -1,0 +1,16 @@
+"""A few injection points; `.ci/full` tries all."""
+
+import subprocess
+import sys
+
+import pytest
+
+
+@pytest.mark.long
+@pytest.mark.skipif(sys.platform != "linux", reason="needs fork and /proc")
+def test_a_failed_file_operation_loses_no_saved_key(pytestconfig):
+    setups = ("standalone/aof-on-again", "sentinels/aof", "cluster/rdb", "atomic/rdb")
+    command = [sys.executable, "-m", "tests.durability", "--sample", "1", "--jobs", "4", *setups]
+    done = subprocess.run(command, cwd=pytestconfig.rootpath, capture_output=True, text=True, timeout=600)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.count("; 0 failed") == len(setups)
