@@ -7,6 +7,7 @@ import time
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
+from pyredis_cluster.server.storage.key_files import DumpedKey, encode_keys
 from tests.deployment.test_seed_files import dump_of, failure_of
 from tests.support.wire import encode
 
@@ -31,6 +32,12 @@ def dump(*parts):
 
 def aof(*lines):
     return b"".join(encode(line.split()) for line in ("SELECT 0", *lines))
+
+
+def imported(name, value="1"):
+    with Server() as server:
+        server.run("SET", name, value)
+        return encode_keys([DumpedKey(0, name.encode(), 0, server.run("DUMP", name))])
 
 
 def myself(name, flags="master", primary="-", epoch=1, slots="0-16383"):
@@ -123,6 +130,47 @@ def test_each_form_of_backup_gives_the_current_data(tmp_path, files, names, note
     notes = summary.partition("; 0 had expired.")[2]
     assert note in notes
     assert bool(notes) == bool(note)
+
+
+@pytest.mark.parametrize("has_saved", [True, False])
+@pytest.mark.parametrize(("old", "new"), ["12", "21"])
+def test_imported_keys_replace_the_copies_of_the_old_owner(tmp_path, old, new, has_saved):
+    files = {
+        f"{old}/nodes.conf": myself("a", slots="0"),
+        f"{old}/dump.rdb": dump(key("a", "old")),
+        f"{new}/nodes.conf": myself("b", slots="1-16383"),
+        f"{new}/imported-keys-2.aof": imported("a") + imported("cut")[:-5],
+        f"{new}/imported-keys-3.aof": imported("b"),
+    }
+    expected = {"a": "1", "b": "1"}
+    if has_saved:
+        covered = b"\xfa" + text("covered-imports") + text("imported-keys-1.aof")
+        files[f"{new}/dump.rdb"] = dump(covered, key("c"))
+        files[f"{new}/imported-keys-1.aof"] = imported("deleted")
+        expected["c"] = "1"
+    data, summary = loaded(tmp_path, files)
+    assert data == expected
+    assert "Not read" not in summary
+
+
+@pytest.mark.parametrize("name", ["moved-keys.aof", "dropped-keys-1.aof"])
+def test_keys_that_were_set_aside_do_not_hide_the_dump(tmp_path, name):
+    data, summary = loaded(tmp_path, {"dump.rdb": BOTH, name: imported("a", "old")})
+    assert data == {"a": "1", "b": "1"}
+    assert summary.endswith(f"Not read, unless you name them: {tmp_path / name}.")
+
+
+@pytest.mark.parametrize(
+    ("saved_s", "value", "note"), [(3000, "dump", "as the dump is newer"), (1000, "1", "prefers its AOF")]
+)
+def test_a_dump_counts_if_it_was_saved_after_the_aof_was_turned_off(tmp_path, saved_s, value, note):
+    write(tmp_path, {**AOF, "dump.rdb": dump(key("a", "dump")), "appendonly-is-off": b""})
+    os.utime(tmp_path / "appendonly-is-off", (2000, 2000))
+    os.utime(tmp_path / "dump.rdb", (saved_s, saved_s))
+    servers = Server(load=tmp_path)
+    with servers as server:
+        assert server.run("GET", "a") == value.encode()
+    assert note in servers.load_summary
 
 
 @pytest.mark.parametrize("name", ["appendonly.aof", "unnamed"])

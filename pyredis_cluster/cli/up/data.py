@@ -21,12 +21,12 @@ from pyredis_cluster.cli.up.own_file import only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server
+from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
 
-_MARK = "appendonly-is-off"
 _MARK_TEXT = "The append-only file ends at the time of this file. Snapshots from later are newer.\n"
 
 
@@ -102,7 +102,7 @@ class UpServer(Server):
 
     @property
     def _mark(self) -> str:
-        return self.config.locate(self.config.in_directory(_MARK))
+        return self.config.locate(self.config.in_directory(AOF_MARK))
 
     def _aof_switched(self) -> None:
         """Write the mark when a complete AOF is turned off. Raises ApplyError, which keeps the AOF on."""
@@ -115,7 +115,7 @@ class UpServer(Server):
                 self._is_marked = True
         except OSError as error:
             # Without the mark, the next start would prefer the AOF to all later snapshots.
-            self.log.warning(f"Cannot note in {_MARK} that the AOF is turned off: {error.strerror}")
+            self.log.warning(f"Cannot note in {AOF_MARK} that the AOF is turned off: {error.strerror}")
             raise ApplyError("Unable to turn off AOF. Check server logs.") from None
 
     def _aof_written(self) -> None:
@@ -129,11 +129,7 @@ def is_aof_newest(config: Config) -> bool:
     """Whether the AOF, and not the snapshot, has the newest data of a starting server. Raises OSError."""
     if not _has_aof(config):
         return config.flag("appendonly") and not exists(config.path("dbfilename"))
-    try:
-        turned_off = os.stat(config.in_directory(_MARK)).st_mtime_ns
-        return os.stat(config.path("dbfilename")).st_mtime_ns < turned_off
-    except FileNotFoundError:
-        return True
+    return not is_newer_than_aof(config.path("dbfilename"), config.in_directory(AOF_MARK))
 
 
 def mark_old_aof(config: Config) -> None:
@@ -141,7 +137,7 @@ def mark_old_aof(config: Config) -> None:
 
     This is done only if the snapshot is newer than the AOF: the AOF was then off when the server ended.
     """
-    if not _has_aof(config) or exists(config.in_directory(_MARK)):
+    if not _has_aof(config) or exists(config.in_directory(AOF_MARK)):
         return
     with contextlib.suppress(OSError):
         files = [
@@ -149,7 +145,7 @@ def mark_old_aof(config: Config) -> None:
         ]
         newest = max(files, default=0)
         if os.stat(config.path("dbfilename")).st_mtime_ns > newest:
-            path = config.in_directory(_MARK)
+            path = config.in_directory(AOF_MARK)
             with open(path, "w", encoding="ascii") as file:
                 file.write(_MARK_TEXT)
             os.utime(path, ns=(newest, newest))

@@ -12,11 +12,15 @@ from typing import Final
 from pyredis_cluster.deployment.seed.files import begins_with_command, content_of, refusal
 from pyredis_cluster.deployment.seed.roles import current_folders, is_directory_of_up
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
+from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
+from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
 
 _MANIFEST: Final = re.compile(r".+\.manifest(\.gz)?")
 _AOF_PART: Final = re.compile(r"(?P<aof>.+)\.\d+\.(base\.(rdb|aof)|(?P<incr>incr)\.aof)(\.gz)?")
 _AOF: Final = re.compile(r".+\.aof(\.gz)?")
 _DUMP: Final = re.compile(r".+\.(rdb|rdb\.gz)|[^.]+\.gz")
+_SOME_KEYS: Final = re.compile(r"(imported-keys-\d+|moved-keys|dropped-keys-\d+)\.aof")
+"""The files in which a node of `up` keeps keys of moved slots. They are not the node's AOF."""
 _AOF_FOLDER: Final = "appendonlydir"
 _DEEPEST_LEVEL: Final = 2
 """How far below a named folder the nodes' folders may be, as in `backup/node-1/data`."""
@@ -27,11 +31,13 @@ class Backup:
     """One file, or the files of an AOF in their order.
 
     Unless it `is_aof`, the content tells what the file is. `slots` are those that its node has owned.
+    `imports` are the files of the node's `ImportLog`, oldest first. A new node may have no other files.
     """
 
     paths: tuple[str, ...]
     is_aof: bool = False
     slots: frozenset[int] | None = None
+    imports: tuple[str, ...] = ()
 
 
 def is_named_as_aof(path: str) -> bool:
@@ -47,7 +53,7 @@ def find_backups(paths: Sequence[str], note: Callable[[str], None]) -> list[Back
             backups += _in_named_folder(path, note)
         elif _MANIFEST.fullmatch(path):
             backups.append(_of_manifest(path))
-        elif backups and _continues(path, backups[-1].paths[-1]):
+        elif backups and backups[-1].paths and _continues(path, backups[-1].paths[-1]):
             backups[-1] = Backup((*backups[-1].paths, path), is_aof=True)
         else:
             backups.append(Backup((path,), is_aof=bool(_AOF_PART.fullmatch(path))))
@@ -99,13 +105,17 @@ def _search(folder: Path, depth: int) -> tuple[list[Backup], dict[Path, str]]:
         aofs = _aofs_among(_entries(aof_folder)[0]) or aofs
         subfolders.remove(aof_folder)
     dumps = [file for file in files if _DUMP.fullmatch(file.name) and not _AOF_PART.fullmatch(file.name)]
-    backups = aofs or [Backup((str(file),)) for file in dumps]
+    left_out = {}
+    if aofs and any(is_newer_than_aof(dump, folder / AOF_MARK) for dump in dumps):
+        left_out[aof_folder or Path(aofs[0].paths[0])] = "as the dump is newer"
+        aofs = []
+    backups = aofs or _of_dumps(dumps, files)
     if is_directory_of_up(folder):  # Its nodes read only their own folders.
         backups = []
 
-    left_out = {}
+    read = {path for backup in backups for path in backup.paths + backup.imports}
     for file in files:
-        if any(str(file) in backup.paths for backup in backups) or _MANIFEST.fullmatch(file.name):
+        if str(file) in read or file in left_out or _MANIFEST.fullmatch(file.name):
             continue
         if aofs and file in dumps:
             left_out[file] = "as a server prefers its AOF"
@@ -124,6 +134,14 @@ def _search(folder: Path, depth: int) -> tuple[list[Backup], dict[Path, str]]:
         else:
             left_out[each] = "as they are replicas or former primaries"
     return backups, left_out
+
+
+def _of_dumps(dumps: Sequence[Path], files: Sequence[Path]) -> list[Backup]:
+    """A backup for each dump, with the keys that the node of this folder has imported in a reshard."""
+    imports = tuple(str(file) for file in files if IMPORT_LOG_NAME.fullmatch(file.name))
+    if imports and not dumps:
+        return [Backup((), imports=imports)]
+    return [Backup((str(dump),), imports=imports) for dump in dumps]
 
 
 def _entries(folder: Path) -> tuple[list[Path], list[Path]]:
@@ -148,4 +166,5 @@ def _aofs_among(files: Sequence[Path]) -> list[Backup]:
     if parts := [file for file in files if _AOF_PART.fullmatch(file.name)]:
         cause = "the manifest of the AOF is missing. Name its base file, and then its incr files."
         raise refusal(str(parts[0].parent), cause)
-    return [Backup((str(file),), is_aof=True) for file in files if is_named_as_aof(file.name)]
+    aofs = [file for file in files if is_named_as_aof(file.name) and not _SOME_KEYS.fullmatch(file.name)]
+    return [Backup((str(file),), is_aof=True) for file in aofs]

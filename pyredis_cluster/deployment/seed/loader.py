@@ -6,23 +6,27 @@ Dumps and AOFs go through the code that loads them when a server starts, so the 
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, cast
 
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.deployment.seed import advice
-from pyredis_cluster.deployment.seed.files import ReadOnlyDisk, refusal
+from pyredis_cluster.deployment.seed.files import ReadOnlyDisk, content_of, refusal
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
+from pyredis_cluster.persistence.aof.stream import AofFormatError
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.server.aof.directory import AofDirectory
-from pyredis_cluster.server.errors import SeedError, StartError
+from pyredis_cluster.server.errors import SeedError, StartError, StateError
 from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.server import Server
+from pyredis_cluster.server.storage.key_files import decode_keys
 from pyredis_cluster.server.storage.load_at_start import loaded
 from pyredis_cluster.server.storage.loading import Done, library_adder
 from pyredis_cluster.server.system_clock import SystemClock
@@ -152,6 +156,16 @@ class Loader:
         if any(failure[2] == "select" for failure in failures):  # Its keys would be in the wrong database.
             raise refusal(first, advice.explain_database_number(self.server))
         return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
+
+    def load_imports(self, path: str) -> None:
+        """Restore the keys in a file of an `ImportLog`, unless the dump covers it. Raises SeedError."""
+        if os.path.basename(path) in self.server.loading.covered_imports:
+            return
+        try:
+            keys = decode_keys(content_of(path))
+            apply_unchecked(self.server, [request for key in keys for request in key.requests()])
+        except (AofFormatError, StateError) as error:
+            raise refusal(path, str(error)) from None
 
     def _finish(self) -> None:
         """End the loading, and delete the keys and hash fields that a server would now expire."""

@@ -76,6 +76,10 @@ class SeedReader:
         return seed, printable(" ".join(self._summary(seed, ", ".join(paths))))
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
+        if not backup.paths:
+            self._new_loader(self._now_ms)
+            self._finish_backup(backup, is_first=is_first)
+            return
         contents = {path: self._content_of(path) for path in backup.paths}
         path = backup.paths[0]
         content = contents[path]
@@ -94,6 +98,13 @@ class SeedReader:
         else:
             await self._run_commands(path, content)
             return
+        self._finish_backup(backup, is_first=is_first)
+
+    def _finish_backup(self, backup: Backup, *, is_first: bool) -> None:
+        """Add the imported keys to the data that a server has just loaded, and note its slots."""
+        assert self._loader is not None
+        for path in backup.imports:
+            self._loader.load_imports(path)
         self._slots = backup.slots
         self._takes_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
 

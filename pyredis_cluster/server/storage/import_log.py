@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import File
 
-_NAME: Final = re.compile(r"imported-keys-(\d+)\.aof")
+IMPORT_LOG_NAME: Final = re.compile(r"imported-keys-(\d+)\.aof")
 _SYNC_INTERVAL_MS: Final = 1000
 
 
@@ -45,7 +45,7 @@ class ImportLog:
         """
         server = self._server
         names = server.disk.names(server.config.text("dir"))
-        matches = [match for name in names if (match := _NAME.fullmatch(name))]
+        matches = [match for name in names if (match := IMPORT_LOG_NAME.fullmatch(name))]
         self._names = sorted(match[0] for match in matches)
         self._last_number = max([int(match[1]) for match in matches], default=0)
         covered = list(self._names) if server.append_only.has_all_data else server.loading.covered_imports
