@@ -70,6 +70,19 @@ def test_a_failed_load_leaves_no_directory(tmp_path):
     assert not (tmp_path / "kept").exists()
 
 
+@pytest.mark.parametrize("way", [(), ("--processes",)])
+def test_a_load_that_a_node_refuses_saves_nothing(tmp_path, way):
+    (tmp_path / "rule").write_text(
+        "SET c 1\nSET d 1\nTS.CREATE a\nTS.CREATE b\nTS.CREATERULE a b AGGREGATION avg 10"
+    )
+    shape = ("--primaries", "2", "--replicas", "0", "--modules", "timeseries", *way)
+    options = ("--json", "--port", "auto", "--dir", "kept", "--load", "rule")
+    code, text = run(OURS, "up", *shape, *options, directory=tmp_path)
+    assert code == 1
+    assert text.startswith("Cannot load the seed: a compaction rule")
+    assert not (tmp_path / "kept").exists()
+
+
 @pytest.mark.parametrize("name", ["SIGINT", "SIGKILL"])
 def test_an_interrupted_load_begins_again(tmp_path, name):
     (tmp_path / "large").write_text("".join(f"SET {number} 1\n" for number in range(200_000)))

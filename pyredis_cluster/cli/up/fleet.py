@@ -77,6 +77,8 @@ class Fleet(Place[Any]):
         """The role and slots that each node had at the start."""
         self._is_starting = True
         """Whether all nodes are starting together. They say nothing until all are ready."""
+        self._is_loading = bool(options.load)
+        """Whether the start with --load is unfinished. If it ends now, the nodes' files are deleted."""
         self._reserved = contextlib.ExitStack()
         self.deployment = self._deployment_of(list(map(self._node_of, plans)))
         if (shape := options.shape).endpoint:
@@ -150,6 +152,7 @@ class Fleet(Place[Any]):
             self.dropped_notes = await review_moved_keys(self.deployment.running)
         self.timeline.begin()
         await self._examine()
+        self._is_loading = False
 
     async def _read_seed(self) -> None:
         from pyredis_cluster.deployment.seed.reading import SeedReader
@@ -239,7 +242,7 @@ class Fleet(Place[Any]):
 
     async def _announce_saving(self, signal_name: str) -> None:
         """If there is data to save, warn against an interruption, and begin to show the progress."""
-        if not self.is_kept:
+        if not self.is_kept or self._is_loading:
             return
         nodes = self.deployment.nodes
         will_save = partial(UpNode.will_save, signal_name=signal_name)
@@ -254,6 +257,8 @@ class Fleet(Place[Any]):
 
     async def _shut_down(self, node: Any, signal_name: str, force: bool) -> bool:
         """End a node. Returns False if it keeps running, because it cannot save its data."""
+        if self._is_loading:
+            await node.call(UpNode.forgo_saving)
         failure = await node.call(UpNode.shut_down, signal_name, force)
         if failure is None:
             return True

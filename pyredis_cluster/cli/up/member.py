@@ -64,6 +64,7 @@ class UpNode(LocalNode):
         self._warnings = RecentWarnings()
         self._is_starting = True
         """Whether the start of all nodes is unfinished."""
+        self._may_save = True
 
     def _new_server(self) -> UpServer:
         options, plan = after_move(self._options, self._plan, self.locate)
@@ -127,9 +128,13 @@ class UpNode(LocalNode):
         save, _ = self._shutdown_options(signal_name)
         return bool(server.config.save_points) if save is None else save
 
+    def forgo_saving(self) -> None:
+        """Make `shut_down` write no snapshot."""
+        self._may_save = False
+
     def _shutdown_options(self, signal_name: str) -> tuple[bool | None, bool]:
         assert isinstance(self.server, UpServer)
-        if self._is_starting and not self.server.has_changes:
+        if not self._may_save or (self._is_starting and not self.server.has_changes):
             return False, True  # An unfinished start leaves the files as they are.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
