@@ -126,7 +126,7 @@ UP_ROOMS = (
     ("fleet",),
     ("completeness",),
     ("member",),
-    ("obstacles", "seed_directory"),
+    ("moved_keys", "obstacles", "seed_directory", "sentinel_backup"),
     ("progress", "saved_nodes"),
     ("logs", "report", "sentinels"),
     ("data", "free_ports", "options"),
