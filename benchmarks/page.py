@@ -1,6 +1,6 @@
 """What an open live page costs: `python -m benchmarks.page [options of up]`.
 
-A WebSocket client that reads all frames stands for the page. Measures, without and with it, the CPU time of
+A client that reads all frames stands for the page. Measures, without and with it, the CPU time of
 idle nodes and the requests per CPU second under redis-benchmark. Without options, it then lets an hour pass
 for new nodes, with a failover every minute, and prints their memory. Linux only.
 """
@@ -15,12 +15,12 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from http.client import HTTPException
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import redis
-from websockets.sync.client import connect
-from websockets.typing import Origin
+
+from tests.support.page_client import Tab
 
 _ROUNDS = 9
 _REQUESTS = 150_000
@@ -42,10 +42,15 @@ def _cluster(*options: str) -> Iterator[tuple[int, list[int], str]]:
 
 @contextlib.contextmanager
 def _open_page(web: str) -> Iterator[None]:
-    origin = Origin(f"http://{urlsplit(web).netloc}")
-    with connect(f"ws{web.removeprefix('http')}socket", origin=origin) as socket:
-        threading.Thread(target=lambda: sum(map(len, socket)), daemon=True).start()
+    with contextlib.closing(Tab(web)) as tab:
+        threading.Thread(target=_read_frames, args=(tab,), daemon=True).start()
         yield
+
+
+def _read_frames(tab: Tab) -> None:
+    with contextlib.suppress(EOFError, HTTPException, ValueError):  # The tab is closed.
+        while True:
+            tab.receive()
 
 
 def _cpu_s(pid: int) -> float:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import signal
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import pytest
-from websockets.sync.client import connect
-from websockets.typing import Origin
 
-from tests.support.program import LIMIT_S, wait_until
+from tests.support.page_client import Tab
+from tests.support.program import wait_until
 from tests.support.up import with_page
 
 
@@ -27,23 +26,22 @@ from tests.support.up import with_page
 def test_the_page_fits_the_options(
     options: tuple[str, ...], has: str, lacks: str | None, tmp_path: Path
 ) -> None:
-    with with_page(tmp_path, "up", "--port", "auto", *options) as (process, told):
-        web = told["web"]
-        with connect(
-            f"ws{web.removeprefix('http')}socket", origin=Origin(f"http://{urlsplit(web).netloc}")
-        ) as page:
-            page.send(json.dumps({"kind": "traffic", "on": True}))
+    with (
+        with_page(tmp_path, "up", "--port", "auto", *options) as (process, told),
+        contextlib.closing(Tab(told["web"])) as page,
+    ):
+        page.post("ask", json.dumps({"kind": "traffic", "on": True}))
 
-            def is_well() -> bool:
-                text = page.recv(LIMIT_S)
-                assert "s3cr3t" not in text
-                frame = json.loads(text).get("frame")
-                if frame is None:
-                    return False
-                assert has in frame["allowed"]
-                assert lacks not in frame["allowed"]
-                return frame["traffic"]["acknowledged"] > 0 and frame["reasons"][0]["code"] == "ok"
+        def is_well() -> bool:
+            text = page.receive()
+            assert "s3cr3t" not in text
+            frame = json.loads(text).get("frame")
+            if frame is None:
+                return False
+            assert has in frame["allowed"]
+            assert lacks not in frame["allowed"]
+            return frame["traffic"]["acknowledged"] > 0 and frame["reasons"][0]["code"] == "ok"
 
-            wait_until(is_well)
-            process.signal(signal.SIGINT)
-            assert process.wait() == 0
+        wait_until(is_well)
+        process.signal(signal.SIGINT)
+        assert process.wait() == 0

@@ -71,12 +71,11 @@ def visiting(browser: Browser, web: str, told: dict[str, Any], **options: Any) -
         page.on("console", lambda message: complaints.append(message.text))
         page.on("pageerror", lambda error: complaints.append(str(error)))
         page.on("request", lambda request: addresses.append(request.url))
-        page.on("websocket", lambda socket: addresses.append(socket.url.replace("ws:", "http:")))
         page.goto(web)
         try:
             expect(page.locator(".node").first).to_be_visible()
             yield User(page, told)
         finally:
             assert complaints == []
-        assert f"{web}socket" in addresses
+        assert f"{web}main.js" in addresses
         assert [address for address in addresses if not address.startswith(web)] == []

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import re
 import signal
+import threading
 from collections.abc import Iterator
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urljoin
 
 import pytest
 
@@ -17,7 +22,8 @@ from playwright.sync_api import expect
 
 from tests.page.driving import User, chromium, visiting
 from tests.support.cluster_programs import QUICK_TO_FAIL, form, running
-from tests.support.program import connect
+from tests.support.page_client import Tab
+from tests.support.program import connect, wait_until
 from tests.support.servers import REDIS_7_0
 from tests.support.up import with_page
 
@@ -27,11 +33,44 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.long
 
 MARKUP = "<img src=x onerror=alert(1)>"
+ONLY_OWN_ADDRESS = "This page answers only under its own address."
 RECORDER = """() => {
     window.seen = new Set();
     new MutationObserver(() => {
         for (const flight of document.querySelectorAll("#flights > *")) seen.add(flight.classList[0]);
     }).observe(document.querySelector("#flights"), { childList: true });
+}"""
+MESSAGE_RECORDER = """
+    window.messages = [];
+    window.SharedWorker = class extends SharedWorker {
+        constructor(...words) {
+            super(...words);
+            this.port.addEventListener("message", ({ data }) => messages.push(JSON.stringify(data)));
+        }
+    };
+"""
+OTHER_ORIGIN = """async ([web, tab, order]) => {
+    const status = (request) => request.then((response) => response.status, () => "failed");
+    const outcome = (target, success) => new Promise((resolve) => {
+        target.addEventListener(success, () => resolve("worked"));
+        target.addEventListener("error", () => resolve("failed"));
+    });
+    const script = Object.assign(document.createElement("script"), { src: `${web}names.js` });
+    const outcomes = await Promise.all([
+        status(fetch(web)),
+        outcome(new EventSource(`${web}streams/other`), "open"),
+        outcome(document.body.appendChild(script), "load"),
+        status(fetch(`${tab}/ask`, { method: "POST", body: order })),
+        status(fetch(`${tab}/ask`, { method: "POST", body: order, mode: "no-cors" })),
+    ]);
+    // As plain text, this field is the order with one more member.
+    const field = document.createElement("input");
+    Object.assign(field, { name: `${order.slice(0, -1)}, "`, value: '": 0}' });
+    const form = Object.assign(document.createElement("form"), { method: "POST", enctype: "text/plain" });
+    form.action = `${tab}/ask`;
+    form.append(field, document.createElement("button"));
+    document.body.append(form);
+    return outcomes;
 }"""
 
 
@@ -111,8 +150,7 @@ def test_a_partition_has_two_views_and_loses_writes(browser: Browser, tmp_path: 
 
 def test_slots_move_to_a_new_node_and_keys_stay_text(browser: Browser, tmp_path: Path) -> None:
     with user_of_up(browser, tmp_path, "--requirepass", "s3cr3t") as user:
-        frames: list[str] = []
-        user.page.on("websocket", lambda socket: socket.on("framereceived", lambda data: frames.append(data)))
+        user.page.add_init_script(MESSAGE_RECORDER)
         user.page.reload()
         user.press("Add node")
         expect(user.story).to_contain_text("serves clients")
@@ -146,6 +184,7 @@ def test_slots_move_to_a_new_node_and_keys_stay_text(browser: Browser, tmp_path:
         expect(user.type(f'"{MARKUP}"')).to_contain_text(f"unknown command '{MARKUP}'")
         expect(user.type("CONFIG GET requirepass")).to_contain_text("(hidden)")
         expect(user.page.locator("main img")).to_have_count(0)
+        frames = user.page.evaluate("messages")
         assert frames
         assert not any("s3cr3t" in frame for frame in frames)
 
@@ -174,6 +213,85 @@ def test_the_page_keeps_only_the_latest_events(browser: Browser, tmp_path: Path)
                 control.call("FAULT", "REPLY", "ERROR", f"ERR number {number}", "COMMAND", "lolwut")
             expect(user.story).to_contain_text(f"ERR number {last - 1}")
         expect(user.story.locator("li")).to_have_count(200)
+
+
+def test_ten_tabs_each_have_their_own_view_and_console(browser: Browser, tmp_path: Path) -> None:
+    with (
+        with_page(tmp_path, "up", "--port", "auto", "--standalone") as (process, told),
+        visiting(browser, told["web"], told) as first,
+        connect(int(first.ports[0])) as control,
+    ):
+        users = [User(first.page.context.new_page(), told) for _ in range(9)]
+        for number, user in enumerate(users):
+            user.page.goto(told["web"])
+            expect(user.node(0)).to_be_visible()
+            expect(user.type(f"CLIENT SETNAME tab-{number}")).to_contain_text("OK")
+        first.select(0)
+        expect(users[0].page.locator("#viewpoint")).to_be_hidden()
+        expect(users[0].type("CLIENT GETNAME")).to_contain_text("tab-0")
+
+        # The others outlive the tab that has started the worker, and a closed tab leaves nothing behind.
+        first.page.close()
+        users.pop(0).page.close()
+        wait_until(lambda: b"name=tab-0" not in control.call("CLIENT", "LIST"))
+        users[-1].press("Stop")
+        for user in users:
+            expect(user.page.locator("#more-reasons")).to_contain_text("The clock is stopped.")
+
+        process.signal(signal.SIGINT)
+        assert process.wait() == 0
+        for user in users:
+            expect(user.page.locator("#state")).to_have_text("disconnected")
+
+
+def test_a_line_that_is_too_long_is_refused_and_the_page_goes_on(browser: Browser, tmp_path: Path) -> None:
+    with user_of_up(browser, tmp_path, "--standalone") as user:
+        expect(user.type(f"ECHO {'x' * 100_000}")).to_contain_text("A request may have at most 64 KiB.")
+        expect(user.type("PING")).to_contain_text("PONG")
+
+
+@contextlib.contextmanager
+def other_site(directory: Path) -> Iterator[str]:
+    """Serve a listing of the directory, and yield its address."""
+    with ThreadingHTTPServer(
+        ("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=directory)
+    ) as site:
+        threading.Thread(target=site.serve_forever).start()
+        try:
+            yield f"http://127.0.0.1:{site.server_port}/"
+        finally:
+            site.shutdown()
+
+
+def test_another_origin_can_neither_read_nor_act_even_with_the_secret(
+    browser: Browser, tmp_path: Path
+) -> None:
+    with (
+        with_page(tmp_path, "up", "--port", "auto", "--standalone") as (_, told),
+        contextlib.closing(Tab(told["web"])) as tab,
+        other_site(tmp_path) as other,
+        contextlib.closing(browser.new_page()) as page,
+    ):
+        web = told["web"]
+        node = f"127.0.0.1:{told['nodes'][0]['port']}"
+        order = json.dumps({"kind": "console", "node": node, "line": "INCR n"})
+        page.goto(other)
+        assert page.evaluate(OTHER_ORIGIN, [web, urljoin(web, tab.path), order]) == ["failed"] * 5
+        page.locator("button").click()
+        expect(page.locator("body")).to_have_text(ONLY_OWN_ADDRESS)
+
+        # Chromium resolves this name to loopback, which is what DNS rebinding achieves.
+        page.goto(web.replace("127.0.0.1", "rebound.localhost"))
+        expect(page.locator("body")).to_have_text(ONLY_OWN_ADDRESS)
+        post = "([path, body]) => fetch(path, { method: 'POST', body }).then((response) => response.status)"
+        assert page.evaluate(post, [f"{tab.path}/ask", order]) == 403
+
+        # The same order works from the page's own origin, and is the first that does.
+        page.goto(web)
+        assert page.evaluate(post, [f"{tab.path}/ask", order]) == 202
+        while "result" not in (answer := json.loads(tab.receive())):
+            pass
+        assert answer["result"]["text"] == "(integer) 1"
 
 
 @pytest.mark.real_server

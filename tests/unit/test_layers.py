@@ -106,6 +106,8 @@ CLIENT_ROOMS = (
 WEB_ROOMS = (
     ("page",),
     ("browser_tab", "server"),
+    ("event_stream",),
+    ("exchange",),
     ("page_state",),
     ("actions",),
     ("stepping",),

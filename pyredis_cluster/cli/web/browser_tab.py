@@ -9,11 +9,9 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
-from websockets.asyncio.server import ServerConnection
-from websockets.exceptions import ConnectionClosed
-
 from pyredis_cluster.cli.web.actions import allowed
 from pyredis_cluster.cli.web.console import located, run_line
+from pyredis_cluster.cli.web.event_stream import Channel
 from pyredis_cluster.cli.web.frame import Json
 from pyredis_cluster.cli.web.pace import SPEEDS
 from pyredis_cluster.cli.web.page_state import PageState
@@ -28,9 +26,9 @@ _MOST_REQUESTS: Final = 32
 class BrowserTab:
     """A page that is connected. `hurry` asks for the next frame at once."""
 
-    def __init__(self, state: PageState, connection: ServerConnection, hurry: Callable[[], None]) -> None:
+    def __init__(self, state: PageState, channel: Channel, hurry: Callable[[], None]) -> None:
         self._state = state
-        self._connection = connection
+        self._channel = channel
         self._hurry = hurry
         self._console = state.client(_CONSOLE_LIMIT_S)
         self._selected = ""
@@ -65,27 +63,26 @@ class BrowserTab:
         self._has_frame.set()
 
     async def attend(self) -> None:
-        """Serve the page until it is closed."""
+        """Serve the page until this is cancelled."""
         tasks = {asyncio.create_task(self._send_frames())}
         try:
-            with contextlib.suppress(ConnectionClosed):
-                async for message in self._connection:
-                    if len(tasks) > _MOST_REQUESTS:
-                        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-                    tasks.add(task := asyncio.create_task(self._answer(message)))
-                    task.add_done_callback(tasks.discard)
+            while True:
+                message = await self._channel.received.get()
+                if len(tasks) > _MOST_REQUESTS:
+                    await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                tasks.add(task := asyncio.create_task(self._answer(message)))
+                task.add_done_callback(tasks.discard)
         finally:
             for task in tasks:
                 task.cancel()
             self._console.close()
 
     async def _send_frames(self) -> None:
-        with contextlib.suppress(ConnectionClosed):
-            while await self._has_frame.wait():
-                await self._connection.send(self._frame)
-                self._has_frame.clear()
+        while await self._has_frame.wait():
+            await self._channel.send(self._frame)
+            self._has_frame.clear()
 
-    async def _answer(self, message: str | bytes) -> None:
+    async def _answer(self, message: bytes) -> None:
         request = _parsed(message)
         kind = str(request.get("kind"))
         answer: Json = {"id": request.get("id")}
@@ -101,8 +98,7 @@ class BrowserTab:
             answer["refusal"] = str(error)
         if kind != "describe":
             self._hurry()
-        with contextlib.suppress(ConnectionClosed):
-            await self._connection.send(json.dumps(answer))
+        await self._channel.send(json.dumps(answer))
 
     async def _select(self, request: Request) -> None:
         self._selected = str(request.get("node"))
@@ -143,7 +139,7 @@ class BrowserTab:
         pace.set(speed)
 
 
-def _parsed(message: str | bytes) -> Request:
+def _parsed(message: bytes) -> Request:
     with contextlib.suppress(ValueError, RecursionError):
         if isinstance(request := json.loads(message), dict):
             return request

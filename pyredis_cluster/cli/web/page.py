@@ -8,9 +8,8 @@ import time
 from collections.abc import AsyncIterator
 from typing import Final
 
-from websockets.asyncio.server import ServerConnection
-
 from pyredis_cluster.cli.web.browser_tab import BrowserTab
+from pyredis_cluster.cli.web.event_stream import Channel
 from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.server import serving
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
@@ -26,8 +25,8 @@ async def live_page(watched: WatchedNodes) -> AsyncIterator[str]:
     """Serve the page during the block, and yield its address. Raises OSError."""
     state, tabs, is_wanted = PageState(watched), set[BrowserTab](), asyncio.Event()
 
-    async def attend(connection: ServerConnection) -> None:
-        tabs.add(tab := BrowserTab(state, connection, is_wanted.set))
+    async def attend(channel: Channel) -> None:
+        tabs.add(tab := BrowserTab(state, channel, is_wanted.set))
         is_wanted.set()
         try:
             await tab.attend()

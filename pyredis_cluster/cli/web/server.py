@@ -1,88 +1,108 @@
-"""Serves the files of the page and its WebSocket: on loopback, and only to those who know the secret."""
+"""Serves the page: on loopback, and only to those who know the secret.
+
+These paths follow `/SECRET/`. The browser chooses the names of its stream and its tabs.
+
+    GET   FILE                       a file of `static/`
+    GET   streams/STREAM             the server-sent events for all tabs of a browser
+    POST  streams/STREAM/TAB/open    starts the frames for a tab
+    POST  streams/STREAM/TAB/ask     a request of that tab, whose answer comes as an event
+    POST  streams/STREAM/TAB/close   ends the frames
+"""
 
 from __future__ import annotations
 
 import contextlib
 import hmac
-import logging
+import re
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from http import HTTPStatus
 from importlib import resources
 from typing import Final
 
-from websockets.asyncio.server import ServerConnection, serve
-from websockets.datastructures import Headers
-from websockets.http11 import Request, Response
+from pyredis_cluster.cli.web.event_stream import Attend, EventStream
+from pyredis_cluster.cli.web.exchange import Exchange, HttpError, Request, listening
 
 _HOST: Final = "127.0.0.1"
-_SOCKET: Final = "socket"
-_MOST_REQUEST_BYTES: Final = 64 << 10
-_CLOSE_S: Final = 0.5
+_STREAM: Final = re.compile(r"streams/([\w-]+)", re.ASCII)
+_TAB: Final = re.compile(r"streams/([\w-]+)/([\w-]+)/(open|ask|close)", re.ASCII)
 # The table is our own, because on Windows `mimetypes` follows the registry, which may be wrong.
 _TYPES: Final = {"html": "text/html", "css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
-_HEADERS: Final = {
-    "Content-Security-Policy": (
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self';"
-        " base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-    ),
-    "X-Content-Type-Options": "nosniff",
-    "Referrer-Policy": "no-referrer",
-    "Cache-Control": "no-store",
-    "Connection": "close",
-}
 
 
 @contextlib.asynccontextmanager
-async def serving(attend: Callable[[ServerConnection], Awaitable[None]]) -> AsyncIterator[str]:
+async def serving(attend: Attend) -> AsyncIterator[str]:
     """Serve on a free port during the block, and yield the page's address. Raises OSError.
 
-    `attend` is called with the WebSocket of each page that is opened.
+    `attend` is called with the channel of each tab that is opened.
     """
     secret = secrets.token_urlsafe(16)
-    folder = resources.files(__package__).joinpath("static")
-    files = {each.name: each.read_bytes() for each in folder.iterdir() if each.is_file()}
-
-    def answer(connection: ServerConnection, request: Request) -> Response | None:
-        given, slash, name = request.path.partition("?")[0].removeprefix("/").partition("/")
-        if not _is_own(request.headers, connection.local_address[1], needs_origin=name == _SOCKET):
-            return _response(HTTPStatus.FORBIDDEN, b"This page answers only under its own address.\n")
-        if not hmac.compare_digest(given.encode("utf-8", "replace"), secret.encode()):
-            return _response(HTTPStatus.FORBIDDEN, b"Open the whole address that pyredis-cluster printed.\n")
-        if not slash:
-            return _response(HTTPStatus.FOUND, b"", Location=f"/{secret}/")
-        if name == _SOCKET:
-            return None
-        name = name or "index.html"
-        if name not in files:
-            return _response(HTTPStatus.NOT_FOUND, b"There is no such file.\n")
-        return _response(HTTPStatus.OK, files[name], _TYPES.get(name.rpartition(".")[2], "text/plain"))
-
-    # Browsers open connections that they never use, for which the library would log errors.
-    silent = logging.Logger(__name__, logging.CRITICAL)
-    async with serve(
-        attend,
-        _HOST,
-        0,
-        process_request=answer,
-        compression=None,
-        max_size=_MOST_REQUEST_BYTES,
-        open_timeout=_CLOSE_S * 4,
-        close_timeout=_CLOSE_S,
-        server_header=None,
-        logger=silent,
-    ) as server:
-        yield f"http://{_HOST}:{next(iter(server.sockets)).getsockname()[1]}/{secret}/"
+    async with listening(_HOST, _Site(secret, attend).answer) as port:
+        yield f"http://{_HOST}:{port}/{secret}/"
 
 
-def _is_own(headers: Headers, port: int, *, needs_origin: bool) -> bool:
-    """Whether a request is meant for this server (Host), and does not come from another page (Origin)."""
-    hosts, origins = headers.get_all("Host"), headers.get_all("Origin")
-    if hosts not in ([f"{_HOST}:{port}"], [f"localhost:{port}"]):
+class _Site:
+    def __init__(self, secret: str, attend: Attend) -> None:
+        self._secret = secret
+        self._attend = attend
+        folder = resources.files(__package__).joinpath("static")
+        self._files = {each.name: each.read_bytes() for each in folder.iterdir() if each.is_file()}
+        self._streams: dict[str, EventStream] = {}
+
+    async def answer(self, request: Request, exchange: Exchange) -> None:
+        """Respond to a request. Raises HttpError."""
+        given, slash, path = request.path.removeprefix("/").partition("/")
+        if not _is_own(request, exchange.port, is_home=not path):
+            raise HttpError(HTTPStatus.FORBIDDEN, "This page answers only under its own address.")
+        if not hmac.compare_digest(given.encode(), self._secret.encode()):
+            raise HttpError(HTTPStatus.FORBIDDEN, "Open the whole address that pyredis-cluster printed.")
+        if request.method == "POST" and (found := _TAB.fullmatch(path)):
+            self._post(found[1], found[2], found[3], request.body)
+            await exchange.respond(HTTPStatus.ACCEPTED)
+        elif request.method != "GET":
+            raise HttpError(HTTPStatus.NOT_FOUND, f"There is nothing to {request.method} here.")
+        elif not slash:
+            await exchange.respond(HTTPStatus.FOUND, Location=f"/{self._secret}/")
+        elif found := _STREAM.fullmatch(path):
+            await self._run_stream(found[1], exchange)
+        else:
+            await self._send_file(path or "index.html", exchange)
+
+    async def _send_file(self, name: str, exchange: Exchange) -> None:
+        if name not in self._files:
+            raise HttpError(HTTPStatus.NOT_FOUND, "There is no such file.")
+        content_type = _TYPES.get(name.rpartition(".")[2], "text/plain")
+        await exchange.respond(HTTPStatus.OK, self._files[name], content_type)
+
+    async def _run_stream(self, name: str, exchange: Exchange) -> None:
+        if name in self._streams:
+            raise HttpError(HTTPStatus.CONFLICT, "This stream is open already.")
+        self._streams[name] = EventStream(exchange, self._attend)
+        try:
+            await self._streams[name].run()
+        finally:
+            del self._streams[name]
+
+    def _post(self, name: str, tab: str, verb: str, body: bytes) -> None:
+        stream = self._streams.get(name)
+        if stream is None:
+            raise HttpError(HTTPStatus.NOT_FOUND, "This stream is not open.")
+        if verb == "open":
+            stream.open_tab(tab)
+        elif verb == "ask":
+            stream.deliver(tab, body)
+        else:
+            stream.close_tab(tab)
+
+
+def _is_own(request: Request, port: int, *, is_home: bool) -> bool:
+    """Whether a request is meant for this server, and does not come from a page of another origin."""
+    host = request.headers.get("host")
+    # After DNS rebinding, another site's name leads here, and the browser takes its page for ours.
+    if host not in (f"{_HOST}:{port}", f"localhost:{port}"):
         return False
-    return origins == [f"http://{hosts[0]}"] or not (origins or needs_origin)
-
-
-def _response(status: HTTPStatus, body: bytes, kind: str = "text/plain", **more: str) -> Response:
-    content = {"Content-Type": f"{kind}; charset=utf-8", "Content-Length": str(len(body))}
-    return Response(status, status.phrase, Headers(_HEADERS | content | more), body)
+    # Browsers name the origin of each POST, also that of a form, and of each GET that another page can read.
+    if "origin" in request.headers or request.method == "POST":
+        return request.headers.get("origin") == f"http://{host}"
+    # Another page may link to ours, but may load no part of it. "none" stands for the address bar.
+    return is_home or request.headers.get("sec-fetch-site", "none") in ("same-origin", "none")

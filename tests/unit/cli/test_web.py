@@ -1,4 +1,4 @@
-"""The server side of the live page, with a WebSocket client in place of a browser."""
+"""The server side of the live page, with a plain HTTP client in place of a browser."""
 
 from __future__ import annotations
 
@@ -11,10 +11,8 @@ import sys
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from typing import Any
-from urllib.parse import urlsplit
 
 import pytest
-from websockets.asyncio.client import ClientConnection, connect
 
 from pyredis_cluster import Cluster, SentinelGroup, virtual_time
 from pyredis_cluster.admin.address import Address
@@ -26,17 +24,12 @@ from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
 from pyredis_cluster.testing.servers.base import Hosted
+from tests.support.page_client import Tab
 
 pytestmark = pytest.mark.slow
 
 PASSWORD = "s3cr3t"
 CONFIG = {"enable-fault-command": "yes", "requirepass": PASSWORD}
-UPGRADE = {
-    "Upgrade": "websocket",
-    "Connection": "Upgrade",
-    "Sec-WebSocket-Version": "13",
-    "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
-}
 
 
 def watched_nodes_of(servers: Hosted[Any]) -> WatchedNodes:
@@ -52,13 +45,13 @@ def watched_nodes_of(servers: Hosted[Any]) -> WatchedNodes:
 class Page:
     """Takes the place of the JavaScript."""
 
-    def __init__(self, socket: ClientConnection) -> None:
-        self._socket = socket
+    def __init__(self, tab: Tab) -> None:
+        self._tab = tab
         self.story: dict[int, str] = {}
 
     async def _next(self, field: str) -> dict[str, Any]:
         while True:
-            text = await self._socket.recv()
+            text = await asyncio.to_thread(self._tab.receive)
             assert PASSWORD not in text
             message = json.loads(text)
             self.story |= {each["number"]: each["text"] for each in message.get("frame", {}).get("story", ())}
@@ -67,7 +60,7 @@ class Page:
 
     async def send(self, text: str) -> Any:
         """The result of a request, or its refusal."""
-        await self._socket.send(text)
+        assert await asyncio.to_thread(self._tab.post, "ask", text) == 202
         answer = await self._next("id")
         return answer.get("refusal", answer.get("result"))
 
@@ -83,38 +76,8 @@ class Page:
 @contextlib.asynccontextmanager
 async def opened(watched: WatchedNodes) -> AsyncIterator[Page]:
     async with asyncio.timeout(30), live_page(watched) as web:
-        origin: Any = f"http://{urlsplit(web).netloc}"
-        async with connect(f"ws{web.removeprefix('http')}socket", origin=origin, max_queue=1000) as socket:
-            yield Page(socket)
-
-
-async def status_of(web: str, path: str, **headers: str) -> int:
-    """The status of a GET request to the page's own server."""
-    address = urlsplit(web)
-    reader, writer = await asyncio.open_connection(address.hostname, address.port)
-    lines = [f"{name}: {value}" for name, value in ({"Host": address.netloc} | headers).items()]
-    writer.write("\r\n".join([f"GET {path} HTTP/1.1", *lines, "", ""]).encode())
-    with contextlib.closing(writer):
-        return int((await reader.readline()).split()[1])
-
-
-async def test_requests_need_the_secret_and_the_own_host_and_origin() -> None:
-    async with live_page(WatchedNodes(lambda _: Credentials())) as web:
-        _, host, home, _, _ = urlsplit(web)
-        port, own = host.partition(":")[2], f"http://{host}"
-        assert host.startswith("127.0.0.1:")
-        assert await status_of(web, home) == await status_of(web, f"{home}main.js", Origin=own) == 200
-        assert await status_of(web, home, Host=f"localhost:{port}") == 200
-        assert await status_of(web, home.rstrip("/")) == 302
-        assert await status_of(web, f"{home}socket", Origin=own, **UPGRADE) == 101
-        assert await status_of(web, f"{home}../server.py") == 404
-        for path in ("/", "/main.js", "/socket", f"{home[:-2]}/", f"{home[:-1]}x/socket"):
-            assert await status_of(web, path, Origin=own, **UPGRADE) == 403
-        for path in (home, f"{home}socket"):
-            for other in (f"other.example:{port}", "127.0.0.1:1", "127.0.0.1", "null"):
-                assert await status_of(web, path, Host=other, Origin=f"http://{other}", **UPGRADE) == 403
-                assert await status_of(web, path, Origin=f"http://{other}", **UPGRADE) == 403
-        assert await status_of(web, f"{home}socket", **UPGRADE) == 403
+        with contextlib.closing(await asyncio.to_thread(Tab, web)) as tab:
+            yield Page(tab)
 
 
 def test_without_the_option_no_web_server_is_imported() -> None:
@@ -124,7 +87,7 @@ def test_without_the_option_no_web_server_is_imported() -> None:
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
     ).stdout
     assert "cli.up.local" in loaded
-    assert "websockets" not in loaded
+    assert "h11" not in loaded
     assert "cli.web" not in loaded
 
 

@@ -1,8 +1,8 @@
 /** The console. On a page that may send no commands, it only finds the slot of a key. */
 
+import { ask, refusalOf } from "./connection.js";
 import { find, html, log, redraw, set, write } from "./dom.js";
 import { short } from "./names.js";
-import { ask, refusalOf } from "./socket.js";
 
 /** @import { Route } from "./links.js" */
 /** @import { Frame, Key, Outcome } from "./types.js" */

@@ -1,5 +1,6 @@
 /** Connects the parts of the page, and holds the little that they share. */
 
+import { listen } from "./connection.js";
 import { drawConsole, startConsole } from "./console.js";
 import { drawControls } from "./controls.js";
 import { openMove, openPartition } from "./dialogs.js";
@@ -12,7 +13,6 @@ import { learnHosts } from "./names.js";
 import { drawNodes } from "./nodes.js";
 import { request } from "./orders.js";
 import { drawSlots } from "./slots.js";
-import { listen } from "./socket.js";
 import { drawStory } from "./story.js";
 
 /** @import { Route } from "./links.js" */

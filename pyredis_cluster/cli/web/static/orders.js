@@ -1,8 +1,8 @@
 /** Sends actions to the server, and shows their commands beforehand. */
 
+import { ask, refusalOf } from "./connection.js";
 import { find, set } from "./dom.js";
 import { short } from "./names.js";
-import { ask, refusalOf } from "./socket.js";
 import { commandLines } from "./story.js";
 
 /** @import { Order } from "./types.js" */

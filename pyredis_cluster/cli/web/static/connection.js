@@ -7,28 +7,40 @@ export class Refusal extends Error {}
 
 const GONE = "The connection to pyredis-cluster is closed.";
 
-const socket = new WebSocket(new URL("socket", location.href).href.replace(/^http/, "ws"));
+const relay = new SharedWorker("relay.js", { type: "module" });
+
+// The relay takes the release of this lock for the end of the tab.
+const tab = crypto.randomUUID();
+navigator.locks.request(tab, () => {
+  relay.port.postMessage(tab);
+  return new Promise(() => {});
+});
 
 /** @type {Map<number, {resolve: (result: any) => void, reject: (error: Refusal) => void}>} */
 const waiting = new Map();
 let lastId = 0;
+let isOpen = false;
 
 /**
  * @param {(frame: Frame) => void} onFrame
  * @param {() => void} onClose
  */
 export function listen(onFrame, onClose) {
-  socket.addEventListener("message", ({ data }) => {
-    const { frame, id, result, refusal } = JSON.parse(data);
-    if (frame) onFrame(frame);
+  function disconnect() {
+    isOpen = false;
+    for (const request of waiting.values()) request.reject(new Refusal(GONE));
+    onClose();
+  }
+  relay.onerror = disconnect;
+  relay.port.onmessage = ({ data: { frame, id, result, refusal, isClosed } }) => {
+    if (frame) {
+      isOpen = true;
+      onFrame(frame);
+    } else if (isClosed) disconnect();
     else if (refusal) waiting.get(id)?.reject(new Refusal(refusal));
     else waiting.get(id)?.resolve(result);
     waiting.delete(id);
-  });
-  socket.addEventListener("close", () => {
-    for (const request of waiting.values()) request.reject(new Refusal(GONE));
-    onClose();
-  });
+  };
 }
 
 /**
@@ -39,10 +51,10 @@ export function listen(onFrame, onClose) {
  */
 export function ask(kind, fields) {
   return new Promise((resolve, reject) => {
-    if (socket.readyState !== WebSocket.OPEN) throw new Refusal(GONE);
+    if (!isOpen) throw new Refusal(GONE);
     lastId += 1;
     waiting.set(lastId, { resolve, reject });
-    socket.send(JSON.stringify({ ...fields, kind, id: lastId }));
+    relay.port.postMessage({ ...fields, kind, id: lastId });
   });
 }
 
