@@ -3,7 +3,7 @@
 FROM python:3.13-slim AS build
 COPY pyproject.toml README.md LICENSE /src/
 COPY pyredis_cluster /src/pyredis_cluster
-RUN python -m venv /opt/pyredis-cluster && /opt/pyredis-cluster/bin/pip install --no-cache-dir "/src[tls]"
+RUN python -m venv /opt/pyredis-cluster && /opt/pyredis-cluster/bin/pip install --no-cache-dir "/src[fast,tls]"
 
 FROM python:3.13-slim
 COPY --from=build /opt/pyredis-cluster /opt/pyredis-cluster

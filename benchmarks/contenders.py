@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import resource
+import sys
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -22,6 +23,7 @@ from tests.support.servers import (
     start_server,
 )
 
+WITHOUT_UVLOOP = "without-uvloop"
 FILL_BATCH = 1000
 _STEADY_S = 0.3
 _STEADY_TRIES = 20
@@ -36,9 +38,15 @@ class Measurement:
 
 
 def program_named(name: str) -> Program:
-    """Our server, a real one, or ours from the checkout in the directory `name`. Raises ClickException."""
+    """Our server, a real one, or ours from the checkout in the directory `name`. Raises ClickException.
+
+    `without-uvloop` is our server as it runs without the extra `fast`.
+    """
     if name == OURS:
         return our_program()
+    if name == WITHOUT_UVLOOP:
+        code = "import sys; sys.modules['uvloop'] = None; from pyredis_cluster.cli.main import main; main()"
+        return replace(our_program(), argv=(sys.executable, "-c", code))
     if Path(name, "pyredis_cluster").is_dir():
         ours = our_program()
         return replace(ours, argv=("env", f"PYTHONPATH={Path(name).resolve()}", *ours.argv))
