@@ -7,7 +7,7 @@ from typing import Final
 
 from pyredis_cluster.finders.inject.stage import Play, Stage
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.races import Race, race_in
+from pyredis_cluster.finders.judge.races import Race, may_hide_race, race_in
 from pyredis_cluster.finders.plan.pauses import pauses_of
 from pyredis_cluster.finders.points import NotReachedError, Obstacle
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
@@ -24,6 +24,10 @@ _DIVERGED: Final = Obstacle(
 )
 _STUCK: Final = Obstacle(
     "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
+)
+_ALL_RANDOM: Final = Obstacle(
+    "all of a value that their calls overwrite varies between runs",
+    "A lost update would not show in it. Check them with try_interleavings.",
 )
 _STRAGGLERS: Final = Obstacle(
     "their calls leave background tasks that use Redis", "Add a test that calls the task's function."
@@ -58,6 +62,7 @@ class _RaceSearch:
         self._serial: list[list[Run]] = [[], []]
         """For each call, the serial runs in which it came first."""
         self._has_hung = False
+        self._may_have_missed_race = False
 
     async def try_pauses(self, pausable: Sequence[int]) -> None:
         """Try each pause of these calls, and collect the races. Raises NotReachedError."""
@@ -70,6 +75,8 @@ class _RaceSearch:
                     self._found[race.identity] = race
         if self._has_hung:
             raise NotReachedError(_STUCK)
+        if self._may_have_missed_race:
+            raise NotReachedError(_ALL_RANDOM)
 
     async def _run_serial_orders(self) -> None:
         for first in (0, 1):
@@ -100,7 +107,10 @@ class _RaceSearch:
     def _new_race(self, paused: int, runs: list[Run]) -> Race | None:
         """The race in these overlapping runs, unless it has been found before."""
         serial = tuple(tuple(order) for order in self._serial)
-        race = race_in(Overlap(paused, tuple(runs), serial), self._caches)
+        overlap = Overlap(paused, tuple(runs), serial)
+        race = race_in(overlap, self._caches)
+        if race is None and may_hide_race(overlap, self._caches):
+            self._may_have_missed_race = True
         if race is None or race.identity in self._found:
             return None
         return race

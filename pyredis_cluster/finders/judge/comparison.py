@@ -6,15 +6,19 @@ import json
 import math
 import pickletools
 import re
+import zlib
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from pyredis_cluster.finders.judge.binary import has_fixed_layout, has_like_bytes, is_binary
 from pyredis_cluster.finders.record.key_states import KeyState
-from pyredis_cluster.finders.values import Composite, Response, Value, value_of
+from pyredis_cluster.finders.values import MOST_BYTES, Composite, Response, Value, value_of
 
 _WORD: Final = re.compile(r"[^\s<>,]+")
 _PICKLE_START: Final = b"\x80"
+_COMPRESSED_STARTS: Final = (b"\x78\x01", b"\x78\x5e", b"\x78\x9c", b"\x78\xda", b"\x1f\x8b")
+"""The headers of zlib and gzip."""
 _SPREADS: Final = 20
 _LEAST_MARGIN: Final = 0.5
 """A number that varies may lie outside its samples by `_SPREADS` times their range, and at least by this."""
@@ -47,7 +51,25 @@ def _has_like_parts(value: Value, samples: list[Any]) -> bool:
     if isinstance(value, int | float):
         margin = max(_SPREADS * (max(samples) - min(samples)), _LEAST_MARGIN)
         return bool(abs(value - samples[0]) <= margin)
+    if isinstance(value, bytes) and has_fixed_layout(samples):
+        return has_like_bytes(value, samples)
     return True
+
+
+def varies_entirely(samples: Sequence[Value]) -> bool:
+    """Whether the results of repeated runs agree on nothing that `is_like` could compare."""
+    if len(set(samples)) == 1:
+        return False
+    parsed: list[Any] = [_parsed(sample) for sample in samples]
+    if len({_form_of(sample) for sample in parsed}) > 1:
+        return True
+    if isinstance(parsed[0], tuple):
+        return all(varies_entirely(parts) for parts in zip(*parsed, strict=True))
+    if isinstance(parsed[0], Composite):
+        return varies_entirely([tuple(value for _, value in sample.fields) for sample in parsed])
+    if len(set(parsed)) == 1 or isinstance(parsed[0], int | float):
+        return False
+    return not (isinstance(parsed[0], bytes) and has_fixed_layout(parsed))
 
 
 def _has_like_fields(fields: dict[Value, Value], samples: list[dict[Value, Value]]) -> bool:
@@ -71,8 +93,16 @@ def _form_of(value: Value) -> object:
 
 def _parsed(value: Value) -> Value:
     """The parts of a response, a pickle, JSON or a text, so that a random part does not hide the others."""
+    decoded = _decoded(value)
+    return _words_of(decoded) if isinstance(decoded, str | bytes) else decoded
+
+
+def _decoded(value: Value) -> Value:
+    """The parts of a response, a pickle or JSON, even if that is compressed."""
     if isinstance(value, Response):
         return value.status, value.body
+    if isinstance(value, bytes) and value.startswith(_COMPRESSED_STARTS):
+        value = _decompressed(value)
     if not isinstance(value, str | bytes):
         return value
     try:
@@ -80,7 +110,17 @@ def _parsed(value: Value) -> Value:
             return _parts_of_pickle(value[value.index(_PICKLE_START) :])
         return value_of(json.loads(value, parse_constant=str, parse_float=_finite), depth=20)
     except (ValueError, RecursionError):
-        return _words_of(value)
+        return value
+
+
+def _decompressed(data: bytes) -> bytes:
+    """The content of a zlib or gzip stream. One that is malformed or too large stays as it is."""
+    stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 32)  # This accepts both headers.
+    try:
+        content = stream.decompress(data, MOST_BYTES)
+    except zlib.error:
+        return data
+    return content if stream.eof else data
 
 
 def _parts_of_pickle(data: bytes) -> Value:
@@ -94,10 +134,9 @@ def _parts_of_pickle(data: bytes) -> Value:
 
 def _words_of(value: str | bytes) -> Value:
     """The words of a text. A single word and binary data stay as they are."""
-    try:
-        text = value.decode() if isinstance(value, bytes) else value
-    except UnicodeDecodeError:
+    if isinstance(value, bytes) and is_binary(value):
         return value
+    text = value.decode() if isinstance(value, bytes) else value
     words = _WORD.findall(text)
     return tuple(words) if len(words) > 1 else value
 
@@ -122,6 +161,23 @@ def leaves_of(value: Value) -> Iterator[Value]:
             yield data.decode(errors="replace")
         case leaf:
             yield leaf
+
+
+def texts_of(value: Value) -> Iterator[str]:
+    """The strings in a value, each as a whole and without the names of fields."""
+    match _decoded(value):
+        case tuple(parts):
+            for part in parts:
+                yield from texts_of(part)
+        case Composite(fields=fields):
+            for name, content in fields:
+                yield from texts_of(name if content is None else content)  # A set has only names.
+        case bytes(data):
+            yield data.decode(errors="replace")
+        case str(text):
+            yield text
+        case number if isinstance(value, str | bytes):  # A string such as b"1234" is also valid JSON.
+            yield str(number)
 
 
 def is_state_like(state: KeyState | None, samples: Sequence[KeyState | None]) -> bool:

@@ -7,8 +7,9 @@ from functools import cached_property
 
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.outcome import Outcome
-from pyredis_cluster.finders.plan.pauses import differing_reads
+from pyredis_cluster.finders.plan.pauses import differing_reads, replies_to
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run, Sent, keys_of, keys_written_by
+from pyredis_cluster.finders.values import Value
 
 
 class PausedCall:
@@ -55,6 +56,10 @@ class PausedCall:
     def stale_keys(self) -> set[bytes]:
         """The keys of the stale reads."""
         return keys_of(self.stale_reads)
+
+    def fresh_replies(self, read: Sent) -> list[Value]:
+        """The replies to one of the call's reads, in each serial run in which the call came second."""
+        return replies_to(read, self.call.requests, [call.requests for call in self.when_second])
 
     def crashes_only_here(self, call: Call) -> bool:
         """Whether one of the two calls has crashed, although neither does in any serial run."""

@@ -7,6 +7,7 @@ They are followed by the reasons for which a stale write is only a warning.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from http import HTTPStatus
@@ -15,14 +16,22 @@ from typing import Final, NamedTuple
 from pyredis_cluster.finders.command_sets import WAITING
 from pyredis_cluster.finders.judge.cache_fill import is_surely_cache_fill, looks_like_cache_fill
 from pyredis_cluster.finders.judge.caches import Caches
-from pyredis_cluster.finders.judge.comparison import is_like, is_state_like, leaves_of
+from pyredis_cluster.finders.judge.comparison import (
+    is_like,
+    is_state_like,
+    leaves_of,
+    texts_of,
+    varies_entirely,
+)
 from pyredis_cluster.finders.judge.outcome import answer_of, result_of
 from pyredis_cluster.finders.judge.paused_call import PausedCall
 from pyredis_cluster.finders.plan.pauses import subject_of
-from pyredis_cluster.finders.record.runs import Effect, Overlap, Sent, changes_in, keys_of, writes_to
+from pyredis_cluster.finders.record.runs import Call, Effect, Overlap, Sent, changes_in, keys_of, writes_to
 from pyredis_cluster.finders.values import Composite, Response, Value
 
 _CONDITIONAL_SETS: Final = frozenset({"set", "setnx", "msetnx", "hsetnx", "json.set"})
+_EXIT_SUCCESS: Final = 0
+"""The status in the `Response` of a command that has succeeded."""
 
 
 class Pattern(Enum):
@@ -56,6 +65,35 @@ def race_in(overlap: Overlap, caches: Caches) -> Race | None:
     """The race in the first overlapping run, provided that each repetition of that run shows one, too."""
     races = [_race_of(PausedCall(overlap, run, caches)) for run in overlap.runs]
     return races[0] if all(races) else None
+
+
+def may_hide_race(overlap: Overlap, caches: Caches) -> bool:
+    """Whether the paused call overwrites a value that it has read too early, and all of that value varies.
+
+    Such a value, for example an encrypted one, looks the same with and without a lost update.
+    """
+    paused = PausedCall(overlap, overlap.runs[0], caches)
+    if not paused.after_pause:
+        return False
+    for read, write in _writes_after_stale_reads(paused):
+        keys = set(read.keys).intersection(write.keys)
+        if write.effect is not Effect.CHANGE or all(caches.is_declared(key) for key in keys):
+            continue
+        if _has_random_value(paused.fresh_replies(read)):
+            return not looks_like_cache_fill(paused)
+    return False
+
+
+def _has_random_value(replies: Sequence[Value]) -> bool:
+    """Whether the repetitions of a read have a value that varies entirely, such as one field of a hash."""
+    values = [_values_in(reply) for reply in replies]
+    return any(varies_entirely(samples) for samples in zip(*values, strict=False))
+
+
+def _values_in(reply: Value) -> Sequence[Value]:
+    if isinstance(reply, Composite):
+        return [part for field in reply.fields for part in field]
+    return reply if isinstance(reply, tuple) else [reply]
 
 
 def _race_of(paused: PausedCall) -> Race | None:
@@ -184,7 +222,7 @@ def _may_be_intended(paused: PausedCall, read: Sent, write: Sent) -> bool:
     """Whether a stale write is only a warning."""
     if looks_like_cache_fill(paused):
         return True
-    if _has_only_come_late(paused):
+    if _has_only_come_late(paused) or _has_only_repeated_cleanup(paused):
         return True
     if not _has_damage(paused):
         return True
@@ -206,10 +244,36 @@ def _has_only_come_late(paused: PausedCall) -> bool:
         return True
     if changes_in(paused.after_pause):
         return False
-    if call.result is None:
+    if call.result is None or _only_confirms(call):
         return True
     # A second delete may answer 204 or redirect, in place of 404. With 200, it may hand something out.
     return answer_of(paused.when_second[0]) == HTTPStatus.NOT_FOUND and answer_of(call) != HTTPStatus.OK
+
+
+def _only_confirms(call: Call) -> bool:
+    """Whether the call is a command that succeeds, and prints none of the values that it has read."""
+    if not isinstance(call.result, Response) or call.result.status != _EXIT_SUCCESS:
+        return False
+    output = " ".join(texts_of(call.result.body))
+    texts = [text for sent in call.requests if sent.effect is Effect.READ for text in texts_of(sent.reply)]
+    return not any(re.search(rf"(?<!\w){re.escape(text)}(?!\w)", output) for text in texts if text)
+
+
+def _has_only_repeated_cleanup(paused: PausedCall) -> bool:
+    """Whether the only difference is that keys are gone which one call alone deletes, too.
+
+    In a serial order, the second call leaves those keys behind. Here its writes came before the cleanup.
+    """
+    outcome = paused.outcome
+    if not outcome.damaged or changes_in(paused.after_pause):
+        return False
+    if not (outcome.has_serial_results() and outcome.has_serial_key_count()):
+        return False
+    sent_here = {subject_of(sent) for sent in paused.call.requests}
+    if not sent_here.issuperset(subject_of(sent) for sent in changes_in(paused.when_second[0].requests)):
+        return False  # The stale read has cost a write.
+    deleted = {key for key, state in paused.when_first[0].after.items() if state is None}
+    return all(key in deleted and outcome.final_state(key) is None for key in outcome.damaged)
 
 
 def _has_damage(paused: PausedCall) -> bool:

@@ -7,6 +7,7 @@ from typing import Final
 
 from pyredis_cluster.finders.plan.sampling import with_turns
 from pyredis_cluster.finders.record.runs import Effect, Run, Sent, changes_in, keys_of, reads_in
+from pyredis_cluster.finders.values import Value
 
 _MOST_PAUSES: Final = 8
 
@@ -53,6 +54,13 @@ def differing_reads(requests: Sequence[Sent], in_other_run: Sequence[Sent]) -> l
         if occurrence in counterparts and counterparts[occurrence].reply != sent.reply:
             reads.append(sent)
     return reads
+
+
+def replies_to(read: Sent, requests: Sequence[Sent], other_runs: Sequence[Sequence[Sent]]) -> list[Value]:
+    """The replies that one of a call's `requests` has got in those other runs that have it."""
+    occurrence = next(key for key, sent in _by_occurrence(requests).items() if sent is read)
+    indexes = [_by_occurrence(other_requests) for other_requests in other_runs]
+    return [index[occurrence].reply for index in indexes if occurrence in index]
 
 
 def _by_occurrence(requests: Sequence[Sent]) -> dict[object, Sent]:

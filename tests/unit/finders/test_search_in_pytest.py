@@ -185,3 +185,17 @@ def test_a_search_fails_if_most_tests_cannot_be_repeated(search):
     )
     report = search(suite, app=READ)
     assert (report["result"].ret, report["tried"], len(report["unrepeatable"])) == (1, 2, 3)
+
+
+def test_a_race_in_a_value_that_varies_entirely_is_not_checked(search):
+    app = """
+    import uuid
+
+    def work(client):
+        client.get("a")
+        return client.set("a", f"x{uuid.uuid4()}")
+    """
+    suite = "def test_it(plain): plain.set('a', 'x'); app.work(plain)"
+    report = search(suite, "--redis-fault-kinds=concurrent_call", app=app)
+    assert (report["rules"], report["functions"]["not_checked"]) == ([], ["app.py::work"])
+    assert "varies between runs" in report["unchecked"][0]["reason"]

@@ -1,11 +1,14 @@
 """Only repeated runs decide which parts of a value may vary."""
 
+import gzip
 import pickle
+import struct
+import zlib
 from dataclasses import dataclass
 
 import pytest
 
-from pyredis_cluster.finders.judge.comparison import is_like, is_state_like
+from pyredis_cluster.finders.judge.comparison import is_like, is_state_like, varies_entirely
 from pyredis_cluster.finders.values import Digest, Response, value_of
 from tests.unit.finders.judge.examples import run_of
 
@@ -14,6 +17,10 @@ from tests.unit.finders.judge.examples import run_of
 class Order:
     id: str
     total: int
+
+
+def record(count, time):
+    return struct.pack("!qd", count, time)
 
 
 @pytest.mark.parametrize(
@@ -36,6 +43,15 @@ class Order:
         ([pickle.dumps((x, 2)) for x in ("a", "bb")], pickle.dumps(("ccc", 2)), pickle.dumps(("a", 1))),
         ([{"a", "x"}, {"a", "y"}], {"z", "a"}, {"a"}),
         ([Order("x", 450), Order("y", 450)], Order("z", 450), Order("x", 350)),
+        ([record(2, 1.1), record(2, 1.3)], record(2, 1.2), record(1, 1.2)),
+        ([record(2, 1.1), record(2, 1.3)], record(2, 1.2), record(2, 1.2) + b"\x01"),
+        (
+            [b"\xa5count\x02\xa3" + x for x in (b"a1f", b"b1e")],
+            b"\xa5count\x02\xa3c2d",
+            b"\xa5count\x01\xa3a1f",
+        ),
+        ([zlib.compress(b"x 2"), zlib.compress(b"yy 2")], zlib.compress(b"z 2"), zlib.compress(b"x 1")),
+        ([gzip.compress(b"2", mtime=x) for x in (1, 2)], gzip.compress(b"2"), gzip.compress(b"1")),
     ],
 )
 def test_what_varies_is_ignored_and_nothing_else(samples, like, unlike):
@@ -49,6 +65,23 @@ def test_a_large_value_is_not_kept_but_still_compared():
 
 def test_samples_of_different_forms_rule_nothing_out():
     assert is_like(5, [None, "text"])
+
+
+@pytest.mark.parametrize(
+    ("samples", "expected"),
+    [
+        ([b"f3a", b"b7c"], True),
+        ([b"\x01\xf3\x9a\x11", b"\x01\xb7\xc2\x12"], True),
+        ([b"\xff\x01", b"\xff\x01\x02"], True),
+        ([b'{"iv": "a", "data": "b"}', b'{"iv": "c", "data": "d"}'], True),
+        ([b'{"id": "a", "n": 1}', b'{"id": "c", "n": 1}'], False),
+        ([record(2, 1.1), record(2, 1.3)], False),
+        ([b"3.001", b"3.004"], False),
+        ([b"same", b"same"], False),
+    ],
+)
+def test_a_value_varies_entirely_if_no_part_can_be_compared(samples, expected):
+    assert varies_entirely(samples) is expected
 
 
 def test_a_random_body_does_not_hide_the_status():

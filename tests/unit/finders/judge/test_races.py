@@ -1,13 +1,14 @@
 """The three patterns of a race, and the reasons for which one is only a warning."""
 
 import itertools
+import uuid
 from functools import partial
 
 import pytest
 
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.paused_call import PausedCall
-from pyredis_cluster.finders.judge.races import _has_impossible_result, race_in
+from pyredis_cluster.finders.judge.races import _has_impossible_result, may_hide_race, race_in
 from pyredis_cluster.finders.record.runs import Call, Run
 from pyredis_cluster.finders.values import Response
 from tests.unit.finders.judge import examples
@@ -158,6 +159,39 @@ class TestComingLate:
     def test_a_second_delete_over_http(self, found, missing, expected):
         view = partial(remove, found=Response(found, b""), missing=Response(missing, b""))
         assert verdict(view, data="SET a 1") == expected
+
+    @pytest.mark.parametrize(
+        ("value", "output", "expected"),
+        [
+            ("got", b"forgotten", WARNING),
+            ("swordfish", b"It was 'swordfish'.", ERROR),
+            ("1234", b"1234\n", ERROR),
+            ('{"pin":"x7"}', b"Your code: x7", ERROR),
+            ('{"pin":"x7"}', b"The pin is deleted", WARNING),
+        ],
+    )
+    def test_a_command_may_confirm_a_second_delete_but_not_print_the_value(self, value, output, expected):
+        def forget(redis):
+            if not redis("GET a"):
+                return Response(1, b"", is_error=True)
+            redis("DEL a")
+            return Response(0, output)
+
+        assert verdict(forget, data=f"SET a {value}") == expected
+
+    def test_a_second_cleanup_leaves_what_one_call_leaves(self):
+        def finish(redis):
+            redis("INCR done")
+            if redis("EXISTS open"):
+                redis("DEL open done")
+
+        assert verdict(finish, pause=2, data="SET open 1") == WARNING
+
+    def test_a_lost_toggle_is_no_second_cleanup(self):
+        def toggle(redis):
+            redis("SREM likes ann" if redis("SISMEMBER likes ann") else "SADD likes ann")
+
+        assert verdict(toggle, data="SADD likes ann") == ERROR
 
     def test_a_late_write_has_an_effect(self):
         def reserve(redis):
@@ -347,3 +381,21 @@ def test_the_rule_takes_its_level_from_the_race_unless_the_calls_share_an_object
     assert verdict_on(overlap_of(count)._replace(shares_state=True)) == "warning race_condition"
     assert verdict_on(overlap_of(start, cancel)) == "warning race_condition"
     assert verdict_on(overlap_of(sends("GET n", "INCR n"))) is None
+
+
+@pytest.mark.parametrize(
+    ("read", "write", "data", "caches", "expected"),
+    [
+        ("GET a", "SET a x{}", "SET a x", [], True),
+        ("HGETALL a", "HSET a secret x{}", "HSET a name ann secret x", [], True),
+        ("GET a", "SET a x{}", "SET a x", ["a"], False),
+        ("GET a", "SET a x{} NX", "", [], False),
+        ("GET a", "SET a x{},1", "SET a x,1", [], False),
+    ],
+)
+def test_a_value_that_varies_entirely_may_hide_a_lost_update(read, write, data, caches, expected):
+    def update(redis):
+        redis(read)
+        redis(write.format(uuid.uuid4().hex))
+
+    assert may_hide_race(overlap_of(update, data=data), Caches(caches)) is expected

@@ -1,0 +1,51 @@
+"""Compares binary records, such as those of msgpack or `struct`, without knowing their format."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+_CONTROL_BYTE: Final = re.compile(rb"[\x00-\x08\x0e-\x1a\x1c-\x1f]")
+"""Text may have white space, and the escape sequences of a terminal."""
+_WORD_BYTES: Final = re.compile(rb"[\w.:+-]+")
+
+
+def is_binary(data: bytes) -> bool:
+    """Whether these bytes are not a text in UTF-8."""
+    try:
+        data.decode()
+    except UnicodeDecodeError:
+        return True
+    return _CONTROL_BYTE.search(data) is not None
+
+
+def has_fixed_layout(samples: Sequence[bytes]) -> bool:
+    """Whether the samples are binary records of one length that agree in at least half of their bytes.
+
+    Encrypted records agree in less, and the few bytes that they share say nothing about their content.
+    """
+    if not any(map(is_binary, samples)) or len(set(map(len, samples))) > 1:
+        return False
+    return 2 * len(list(_fixed_positions(samples))) >= len(samples[0])
+
+
+def has_like_bytes(data: bytes, samples: Sequence[bytes]) -> bool:
+    """Whether a record equals samples with a fixed layout, wherever those agree."""
+    if len(data) != len(samples[0]):
+        return False
+    return all(data[position] == samples[0][position] for position in _fixed_positions(samples))
+
+
+def _fixed_positions(samples: Sequence[bytes]) -> Iterator[int]:
+    """Yield the positions at which the samples agree.
+
+    A word, such as an id or a date, varies as a whole, because its characters often agree by chance.
+    """
+    columns = [bytes(column) for column in zip(*samples, strict=True)]
+    for is_word, group in groupby(range(len(columns)), lambda at: bool(_WORD_BYTES.fullmatch(columns[at]))):
+        positions = list(group)
+        fixed = [position for position in positions if len(set(columns[position])) == 1]
+        if not is_word or fixed == positions:
+            yield from fixed
