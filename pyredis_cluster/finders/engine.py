@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from pyredis_cluster.finders.plan.steps import Step, Test
-from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME
 from pyredis_cluster.finders.points import DIFFERING, NotReachedError, Obstacle, Point
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Call, Run
@@ -119,7 +119,10 @@ class Engine(ABC, Generic[_Reported]):
             step, run = await self._first_run(step, limited)
             reported = await self.judge(step, run, limited)
         except NotReachedError as error:
-            self._count_not_reached(step, error.obstacle)
+            if error.obstacle is OUT_OF_TIME:
+                self.leave_out(step, OUT_OF_TIME)
+            else:
+                self._count_not_reached(step, error.obstacle)
             return
         self._count(step, run)
         if reported is None:
@@ -144,8 +147,9 @@ class Engine(ABC, Generic[_Reported]):
             self._count_not_reached(step, run.injection.obstacle or DIFFERING)
             return
         self.tally.tried += 1
-        if run.injection.obstacle is OUT_OF_SHARE:
-            self.tally.skip(step.subjects, step.point.fault.kind, OUT_OF_SHARE)
+        obstacle = run.injection.obstacle
+        if obstacle is OUT_OF_SHARE or obstacle is OUT_OF_TIME:
+            self.tally.skip(step.subjects, step.point.fault.kind, obstacle)
         else:
             self.tally.checked.update((each, step.point.fault.kind) for each in step.subjects)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 from pyredis_cluster.finders import options
@@ -49,8 +50,9 @@ def search_request_of(values: OptionValues, default_budget: int = BUDGET) -> Req
     has_budget = values.is_set(options.FAULT_BUDGET)
     choice = choice_of(values)
     choice.kinds = search_kinds(kinds)
+    time_s = values.get(options.FIND_BUGS_TIME)
     if not has_budget:
-        choice.budget = default_budget
+        choice.budget = default_budget if time_s is None else sys.maxsize
     return Request(
         choice,
         baseline_of(values),
@@ -58,6 +60,7 @@ def search_request_of(values: OptionValues, default_budget: int = BUDGET) -> Req
         strict_option=strict_option(values.front_end.value, values.get(options.FAIL_ON), kinds, replayed),
         caches=Caches(values.get_all(options.CACHE_KEYS)),
         has_budget=has_budget,
+        time_s=time_s,
     )
 
 

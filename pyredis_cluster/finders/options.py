@@ -192,6 +192,19 @@ FIND_BUGS_JSON: Final = _declare(
         only_in=FrontEnd.PYTEST,
     )
 )
+FIND_BUGS_TIME: Final = _declare(
+    Option(
+        "find-bugs-time",
+        Group.SEARCH,
+        "Total time for --find-bugs, counted from the end of the normal run. The report says what was left"
+        " out. Replaces the default limits on time and on the number of runs.",
+        parse=_finite_seconds,
+        metavar="SECONDS",
+        is_replayed=False,
+        pytest_note="Workers of xdist search side by side, each for this long.",
+        ini_help="the default for --redis-find-bugs-time, in seconds",
+    )
+)
 VERBOSE: Final = _declare(
     Option[bool](
         "verbose",

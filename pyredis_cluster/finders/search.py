@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -70,11 +71,17 @@ class Request:
     """The option because of which warnings fail the run, if they do."""
     caches: Caches = Caches()  # noqa: RUF009 - a tuple
     has_budget: bool = False
-    """Whether the user has set a number of runs, which lifts the other limits."""
+    """Whether the user has set a number of runs, which lifts the default limits."""
+    time_s: float | None = None
+    """The time that the user has set for the search."""
 
-    def stretched(self, limit_s: float) -> float:
+    def limit_s(self, default_s: float) -> float:
         """The time for the search. A baseline must cover what a later run reaches on a faster machine."""
-        return limit_s * (2 if self.baseline.updates else 1)
+        if self.time_s is not None:
+            return self.time_s
+        if self.has_budget:
+            return math.inf
+        return default_s * (2 if self.baseline.updates else 1)
 
 
 class Search(Engine[MatchedRun]):

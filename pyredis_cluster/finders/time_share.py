@@ -1,4 +1,4 @@
-"""Keeps the runs of one injection point within its share of the search's time."""
+"""Keeps the runs of one injection point within its share of the search's time, and within that time."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import NoReturn
 
 from pyredis_cluster.finders.engine import Execute, RunSpec
 from pyredis_cluster.finders.plan.steps import Step
-from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
 from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.server import real_time
@@ -20,7 +20,9 @@ class TimeShare:
         self._step = step
         self._budget = budget
         self._execute = execute
-        self._end_s = real_time.monotonic() + budget.share_s(step)
+        share_s = budget.share_s(step)
+        self._end_s = real_time.monotonic() + min(share_s, budget.left_s)
+        self._obstacle = OUT_OF_SHARE if share_s <= budget.left_s else OUT_OF_TIME
 
     async def execute(self, spec: RunSpec) -> Run:
         """Make a run in the remaining time. Raises NotReachedError if that is too short."""
@@ -33,12 +35,12 @@ class TimeShare:
         if _is_cut_short(spec, run, left_s):
             self._give_up()
         if run.overlaps and run.injection.obstacle:  # The pair has shown a race, and may have more.
-            return replace(run, injection=run.injection._replace(obstacle=OUT_OF_SHARE))
+            return replace(run, injection=run.injection._replace(obstacle=self._obstacle))
         return run
 
     def _give_up(self) -> NoReturn:
         self._budget.note_cut_short(self._step)
-        raise NotReachedError(OUT_OF_SHARE)
+        raise NotReachedError(self._obstacle)
 
 
 def _is_cut_short(spec: RunSpec, run: Run, left_s: float) -> bool:

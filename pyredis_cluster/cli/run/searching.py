@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -61,11 +60,9 @@ class BugSearch:
         return 1 if report.failures else 0
 
     def _time_budget(self, normal_run_s: float) -> TimeBudget:
-        """The time for the search. A fault budget lifts the limit."""
-        if self.request.has_budget:
-            return TimeBudget(self.request.choice, math.inf)
-        limit_s = max(_LEAST_LIMIT_S, _LIMIT_IN_RUNS * normal_run_s)
-        return TimeBudget(self.request.choice, self.request.stretched(limit_s))
+        """The time for the search."""
+        default_s = max(_LEAST_LIMIT_S, _LIMIT_IN_RUNS * normal_run_s)
+        return TimeBudget(self.request.choice, self.request.limit_s(default_s))
 
     async def _work_through(self, search: Search, suite: Suite, usual: set[str]) -> None:
         """Make the search's runs. `usual` has the lines of the normal run's output.

@@ -15,12 +15,16 @@ from pyredis_cluster.finders.record.runs import Run
 from pyredis_cluster.server import real_time
 
 _LIFT: Final = "Set a fault budget to lift this limit, or search fewer tests at a time."
-OUT_OF_TIME: Final = Obstacle("beyond the time limit", _LIFT)
+OUT_OF_TIME: Final = Obstacle(
+    "beyond the time limit", "Set a higher find-bugs-time, or search fewer tests at a time."
+)
 OUT_OF_SHARE: Final = Obstacle(
     "they need more than their share of the time", "Set a fault budget to lift this limit."
 )
 _SHARES: Final = 12
 """With the teardown of its fixtures, a point then stays below a tenth of the search."""
+_LEAST_SHARE_S: Final = 5.0
+"""A short search should finish a few points, and not give up on all."""
 _LEAST_RUNS: Final = 3
 """A share has time for so many normal runs, or a slow test could never be searched."""
 _MOST_HANGS: Final = 3
@@ -68,7 +72,7 @@ class TimeBudget:
         share_count = min(max(self.point_count, 2), _SHARES)
         share_s = self._limit_s / share_count
         least_s = _LEAST_RUNS * self._usual_s(step.test) + 2 * self._choice.waiting_s(step.point)
-        return max(share_s, least_s)
+        return max(share_s, least_s, _LEAST_SHARE_S)
 
     def note_cut_short(self, step: Step) -> None:
         """Note that a step has used up its share."""
@@ -97,9 +101,14 @@ class TimeBudget:
         return base_s + _MOST_PLAYS * sum(call.duration_s for call in step.calls)
 
     @property
+    def left_s(self) -> float:
+        """The time until the search ends. It is negative afterwards."""
+        return self._end_s - real_time.monotonic()
+
+    @property
     def has_half_left(self) -> bool:
         """Whether less than half of the search's time has passed."""
-        return real_time.monotonic() + self._half_s <= self._end_s
+        return self.left_s >= self._half_s
 
     def note(self, step: Step, run: Run) -> None:
         """Charge a run's waiting time to its fault, or note that the client's wait need not be repeated."""
@@ -122,7 +131,7 @@ class TimeBudget:
 
     def obstacle_for(self, step: Step, hangs: int) -> Obstacle | None:
         """Why a step is not worth its time, after so many `hangs` like its own."""
-        if real_time.monotonic() + step.test.run.duration_s > self._end_s:
+        if step.test.run.duration_s > self.left_s:
             return OUT_OF_TIME
         most_hangs = 1 if self._is_hurried else _MOST_HANGS
         if hangs >= most_hangs:

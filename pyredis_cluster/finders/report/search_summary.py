@@ -46,6 +46,8 @@ def search_notes(results: Results, findings: Findings, style: Style) -> Iterator
 
 
 def _nothing_tried_note(results: Results, style: Style) -> str:
+    if is_out_of_time(results):
+        return "No fault was tried, because the time ran out."
     if not results.not_reached:
         return _NO_POINT
     if style.for_run and DIFFERING.reason in results.not_reached:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import gc
-import math
 import sys
 import threading
 import warnings
@@ -128,12 +127,12 @@ class SearchHooks:
             self._results.errors.append(f"The teardown of a fixture fails at {failure.line}:\n{failure.text}")
 
     def _time_budget(self, suite_s: float) -> TimeBudget:
-        """The time for the search, after a suite that took `suite_s`. A fault budget lifts the limit."""
+        """The time for the search, after a suite that took `suite_s`."""
         request = self._request
-        if request.has_budget:
-            return TimeBudget(request.choice, math.inf, is_hurried=False)
         total_s = max(_LEAST_LIMIT_S, _LIMIT_IN_SUITES * suite_s)
-        return TimeBudget(request.choice, request.stretched(total_s - suite_s), is_hurried=True)
+        return TimeBudget(
+            request.choice, request.limit_s(total_s - suite_s), is_hurried=not request.has_budget
+        )
 
     def _search(self, suite_s: float) -> None:
         """Search the recorded tests. After Ctrl-C or an internal error, the results so far are kept."""

@@ -8,7 +8,7 @@ import pytest
 from pyredis_cluster import Server, try_interleavings
 from pyredis_cluster.finders import race_search, time_share
 from pyredis_cluster.finders.inject import patience
-from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, TimeBudget
+from pyredis_cluster.finders.plan.time_budget import OUT_OF_SHARE, OUT_OF_TIME, TimeBudget
 from pyredis_cluster.finders.points import NotReachedError
 
 pytest_plugins = "pytester"
@@ -93,3 +93,21 @@ def test_limits_grow_with_the_load(monkeypatch, used_s, limit_s):
     monkeypatch.setattr(patience, "process_time", itertools.count(step=used_s).__next__)
     assert not patience.Patience().is_over(limit_s - 0.1, 1)
     assert patience.Patience().is_over(limit_s + 0.1, 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [
+        ["--redis-find-bugs-time=1"],
+        ["-o", "redis_find_bugs_time=1", "--redis-fault-budget=50"],
+        ["-o", "redis_find_bugs_time=600", "--redis-find-bugs-time=1", "-p", "xdist.plugin", "-n", "2"],
+    ],
+    ids=["option", "ini and budget", "xdist"],
+)
+def test_the_time_of_the_search_ends_a_run_and_leaves_out_the_rest(search, options):
+    report = search(SUITE, *options, app=SLOW_HANDLER)
+    assert (report["findings"], report["out_of_time"]) == ([], True)
+    assert report["left_out"] == {OUT_OF_TIME.reason: 2}
+    assert report["functions"]["not_checked"] == ["app.py::work"]
+    report["result"].stdout.fnmatch_lines(["No fault was tried, because the time ran out."])
