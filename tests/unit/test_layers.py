@@ -13,6 +13,7 @@ from typing import NamedTuple
 import pytest
 
 import pyredis_cluster
+from pyredis_cluster.finders.private_names import PRIVATE_NAMES
 
 pytestmark = [pytest.mark.slow, pytest.mark.smoke]
 
@@ -164,7 +165,7 @@ FINDER_ROOMS = (
     ("frameworks",),
     ("points", "values"),
     ("faults",),
-    ("command_sets",),
+    ("command_sets", "private_names"),
     ("callers",),
     ("senders",),
     ("project",),
@@ -390,6 +391,15 @@ def test_one_module_uses_the_private_parts_of_pytest(
         "coverage_pause.py": {"_collector", "_instances"},  # of coverage.py
         "flushed_rows.py": {"_blocking_manager", "_databases_names", "_fixture_setup", "_meta"},  # of Django
     }
+
+
+def test_the_private_names_that_the_finders_use_are_listed(trees: dict[Path, ast.Module]) -> None:
+    ours = {"_originals", "_on_call", "_name_", "_meta", "_exit"}  # Or documented, despite the underscore.
+    listed = {word for name in PRIVATE_NAMES for word in re.split(r"[.|]", name.path)}
+    folders = (ROOT / "finders", ROOT / "testing/finding")
+    paths = [path for folder in folders for path in folder.rglob("*.py")]
+    used = {name for path in paths for name in private_uses_in(trees[path]) if name.startswith("_")}
+    assert used - ours - listed == set()
 
 
 def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]) -> None:

@@ -19,9 +19,12 @@ _CONTAINERS: Final = (dict, list, set)
 _STATELESS_BASES: Final = frozenset({"builtins", "abc", "collections", "contextlib", "types", "typing"})
 """The packages whose classes keep nothing in the `__dict__` of an instance that could not be restored."""
 _DECORATOR_FUNCTIONS: Final = frozenset(
-    f"{kind.__name__}.__call__.<locals>.inner"
+    constant.co_qualname
     for kind in (contextlib.ContextDecorator, contextlib.AsyncContextDecorator)
+    for constant in kind.__call__.__code__.co_consts
+    if isinstance(constant, CodeType)
 )
+"""The wrappers that contextlib puts around a decorated function. Their names depend on Python's version."""
 
 
 def invocation_of(frame: FrameType) -> partial[Any]:

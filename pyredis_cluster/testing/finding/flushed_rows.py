@@ -11,6 +11,8 @@ from typing import Any
 
 import pytest
 
+from pyredis_cluster.finders.private_names import Part, missing_names
+
 Rows = dict[Any, list[tuple[Any, ...]]]
 """The rows of each model's table."""
 
@@ -49,6 +51,8 @@ class FlushedRows:
     def _watch_transactional_tests(self) -> None:
         """Patch Django, so that the setup of a transactional test first calls `_expect_flush`."""
         case_class = importlib.import_module("django.test").TransactionTestCase
+        if missing_names(Part.RUNS):  # There will be no search, and the user's run must not fail.
+            return
         usual = vars(case_class)["_fixture_setup"]
 
         def set_up(test_case: Any) -> None:

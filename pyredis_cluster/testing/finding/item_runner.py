@@ -128,6 +128,13 @@ class ItemRunner(ChildProcessHooks):
             limit_s = max(active.limit_s, least_s)
         return ended_after(limit_s, lambda text: None, FixtureTookTooLongError)
 
+    @pytest.hookimpl(optionalhook=True, tryfirst=True)
+    def pytest_timeout_set_timer(self) -> bool | None:
+        """Keep pytest-timeout from timing a repeated run, which has its own limit."""
+        if self.current is not None and self.current.is_repeated:
+            return True
+        return None
+
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang."""

@@ -101,7 +101,7 @@ def _start_tools(config: pytest.Config, values: OptionValues) -> None:
     if injects_faults:
         if getattr(config.option, "forked", False):
             raise pytest.UsageError("faults cannot be injected into forked tests: leave out --forked")
-        _require_pytest_7()
+        _require_known_versions()
     _refuse_shared_port(config)
     _enter_project(config)
     if values.is_search:
@@ -127,11 +127,16 @@ def _answer_questions_of_run(config: pytest.Config) -> None:
     answer_questions(int(port))
 
 
-def _require_pytest_7() -> None:
+def _require_known_versions() -> None:
+    """Raise UsageError if tests cannot be repeated with these versions of Python, pytest and its plugins."""
+    from pyredis_cluster.finders.private_names import Part, lack_of
+
     if not hasattr(pytest, "version_tuple"):
         raise pytest.UsageError(
             f"the bug search and fault runs need pytest 7 or later, not {pytest.__version__}"
         )
+    if lack := lack_of(Part.RUNS):
+        raise pytest.UsageError(f"the bug search and fault runs cannot run, because {lack}")
 
 
 def _refuse_shared_port(config: pytest.Config) -> None:
@@ -159,7 +164,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 
 def _start_faults(config: pytest.Config, *, is_for_all: bool = False) -> None:
-    _require_pytest_7()
+    _require_known_versions()
     from pyredis_cluster.testing.finding.fault_hooks import FaultHooks
 
     if not config.pluginmanager.has_plugin(MARKER):

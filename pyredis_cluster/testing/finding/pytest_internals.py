@@ -1,5 +1,6 @@
 """The bug finders' uses of pytest's private modules and attributes. Look here if a new pytest breaks them.
 
+`finders/private_names.py` lists each of these names, and checks that it exists.
 The cluster check imports this module with pytest 6. The functions for repeating tests need pytest 7.
 """
 
@@ -8,13 +9,14 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import TracebackType
 from typing import Any, Final
 
 import pytest
-from _pytest.debugging import post_mortem as post_mortem
 from _pytest.nodes import Node
 from _pytest.reports import TestReport as TestReport  # pytest 6 does not export it.
-from _pytest.runner import runtestprotocol
+
+from pyredis_cluster.finders.private_names import Part, missing_names
 
 BUILT_IN_PLUGINS: Final = "_pytest."
 """The prefix of the module names of pytest's own plugins."""
@@ -23,13 +25,15 @@ BUILT_IN_PLUGINS: Final = "_pytest."
 def forget_previous_run(item: pytest.Item) -> None:
     """Drop a test's captured output, and let a test method get a new instance of its class."""
     item._report_sections.clear()
-    if getattr(item, "cls", None) is not None and "_instance" in vars(item):
-        del vars(item)["_instance"]
+    if getattr(item, "cls", None) is not None:
+        vars(item).pop("_instance", None)  # Before pytest 8.2, only the bound method holds the instance.
         vars(item)["_obj"] = None
 
 
 def run_without_logging(item: pytest.Item) -> list[TestReport]:
     """Set up and call a test, and tear down only its function-scoped fixtures. Returns the reports."""
+    from _pytest.runner import runtestprotocol
+
     return runtestprotocol(item, log=False, nextitem=item.parent)  # type: ignore[arg-type]
 
 
@@ -120,16 +124,30 @@ def junit_writers(config: pytest.Config) -> list[Any]:
     return [plugin for plugin in config.pluginmanager.get_plugins() if type(plugin).__name__ == "LogXML"]
 
 
+def can_display() -> bool:
+    """Whether pytest has all private names for its terminal and its debugger."""
+    return not missing_names(Part.DISPLAY)
+
+
+def post_mortem(traceback: TracebackType) -> None:
+    """Start pytest's debugger on a traceback."""
+    if can_display():
+        from _pytest import debugging
+
+        debugging.post_mortem(traceback)
+
+
 def update_summary_color(terminal: Any) -> None:
     """Let the terminal reporter choose the colour of its last line again, after a change to its `stats`."""
-    terminal._set_main_color()
+    if can_display():
+        terminal._set_main_color()
 
 
 def output_file(terminal: Any) -> Any:
     """The file behind the terminal reporter. Text written to it does not count for the width of the line."""
-    return terminal._tw._file
+    return terminal._tw._file if can_display() else None
 
 
 def has_unfinished_line(terminal: Any) -> bool:
-    """Whether the terminal reporter has written text since its last line break."""
-    return bool(terminal._tw.width_of_current_line)
+    """Whether the terminal reporter has written text since its last line break, or may have."""
+    return not can_display() or bool(terminal._tw.width_of_current_line)

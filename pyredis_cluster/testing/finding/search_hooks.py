@@ -18,6 +18,7 @@ from pyredis_cluster.finders.from_options import search_request_of
 from pyredis_cluster.finders.options import FIND_BUGS_JSON
 from pyredis_cluster.finders.plan.steps import Test
 from pyredis_cluster.finders.plan.time_budget import TimeBudget
+from pyredis_cluster.finders.private_names import Part, lack_of
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.report.results import MatchedRun, Results
 from pyredis_cluster.finders.report.search_report import Report
@@ -118,6 +119,8 @@ class SearchHooks:
             self._results.errors.append(
                 "The search has not run, because pytest stopped before the last test."
             )
+        elif lack := lack_of(Part.RUNS):  # The tests have imported more packages since pytest started.
+            self._results.errors.append(f"The search has not run, because {lack}.")
         elif self._tests:
             self._search(real_time.monotonic() - began_s)
         try:
@@ -205,6 +208,8 @@ class SearchHooks:
         if self._report is not None:
             terminalreporter.section("Redis bugs", red=bool(self._report.failures))
             hint = [] if self._results.requests else fakeredis_hint(self._config)
+            if lack := lack_of(Part.DISPLAY):
+                hint.append(f"Left out: {Part.DISPLAY.value}, because {lack}.")
             terminalreporter.line("\n".join([*hint, str(self._report)]))
             Failures(_TOOL, self._report.failures).add_to_summary(terminalreporter)
 

@@ -18,6 +18,7 @@ from pyredis_cluster.finders.faults import Fault
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
 from pyredis_cluster.finders.inject.injector import Injector
 from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.private_names import Part, lack_of
 from pyredis_cluster.finders.project import PROJECT, package_of
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong
 from pyredis_cluster.finders.record.runs import Injection, Run
@@ -62,6 +63,9 @@ class SearchRuns:
 
     async def execute(self, spec: RunSpec) -> Run:
         """Make one run. An exception of our own code is propagated."""
+        if spec.calls and (lack := lack_of(Part.RACES)):
+            obstacle = Obstacle(lack, "Upgrade pyredis-cluster, or use earlier versions of those packages.")
+            return Run(injection=Injection(spec.point, obstacle=obstacle))
         item = self._items[spec.test.name]
         self._tear_down_for(item)
         self._latest = item
