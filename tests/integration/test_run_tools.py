@@ -267,3 +267,17 @@ with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"
 """
     code, text = run_with(tmp_path, program, "--standalone", "--find-bugs", "--fault-kinds", "app_crash")
     assert (code, "job of delayed is lost" in text, "0 errors and 1 warning" in text) == (1, True, True)
+
+
+def test_the_time_of_the_search_ends_a_run_of_the_command(tmp_path):
+    program = """
+import atexit, time
+atexit.register(time.sleep, 60)
+with socket.create_connection((os.environ["REDIS_HOST"], os.environ["REDIS_PORT"])) as sock:
+    sock.sendall(b"INCR a\\r\\n")
+    assert sock.recv(99)
+atexit.unregister(time.sleep)
+"""
+    options = ("--standalone", "--find-bugs", "--fault-kinds", "lost_request", "--find-bugs-time", "2")
+    _, text = run_with(tmp_path, program, *options)
+    assert text.endswith("0 of 1 point tried; left out: 1 beyond the time limit. The time ran out.\n")
