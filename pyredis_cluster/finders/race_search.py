@@ -26,7 +26,7 @@ _STUCK: Final = Obstacle(
     "their two calls hang when they overlap", "This may be a deadlock. Check them with try_interleavings."
 )
 _ALL_RANDOM: Final = Obstacle(
-    "all of a value that their calls overwrite varies between runs",
+    "all or most of a value that their calls overwrite varies between runs",
     "A lost update would not show in it. Check them with try_interleavings.",
 )
 _STRAGGLERS: Final = Obstacle(
