@@ -7,7 +7,7 @@ import contextlib
 import importlib.util
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from importlib.machinery import BuiltinImporter, ModuleSpec
 from types import SimpleNamespace
 from typing import Any, Final, Protocol
@@ -26,6 +26,7 @@ _BEGIN_NS: Final[int] = _real.time_ns() - perf_counter_ns()
 
 _Thread: Final[Any] = type(threading.main_thread()).__mro__[-2]
 """The class `threading.Thread`, even if a test has patched that name."""
+_STACK_BYTES: Final = 16 << 20
 
 
 def unix_ns() -> int:
@@ -95,6 +96,17 @@ def has_real_threads() -> bool:
 def _has_real_methods() -> bool:
     methods = (_Thread.__init__, _Thread.start, _Thread.run, _Thread.join)
     return all(getattr(each, "__module__", "") == "threading" for each in methods)
+
+
+@contextlib.contextmanager
+def large_stacks() -> Iterator[None]:
+    """A context in which new threads get a stack on which any command can run, also with musl's defaults."""
+    set_size = unpatched("_thread", "stack_size")
+    previous_bytes = set_size(_STACK_BYTES)
+    try:
+        yield
+    finally:
+        set_size(previous_bytes)
 
 
 def start_thread(run: Callable[[], object], name: str) -> Callable[[], object]:

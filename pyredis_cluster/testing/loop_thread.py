@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.server.real_time import start_thread, unpatched
+from pyredis_cluster.server.real_time import large_stacks, start_thread, unpatched
 from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_wanted, new_loop
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
@@ -103,7 +103,8 @@ class LoopThread:
                 socket.socket().close()  # If a test forbids this, a half-made loop would add its own errors.
                 if self._join is None:
                     started: Future[asyncio.AbstractEventLoop] = Future()
-                    join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
+                    with large_stacks():
+                        join = start_thread(lambda: self._serve(started, direct), "pyredis-cluster")
                     _wait_for(started)
                     self._loop, self._join = started.result(), join
             except Exception as error:

@@ -38,7 +38,16 @@ LAYERS = (
     ("config",),
     ("diagnosis",),
     ("protocol",),
-    ("system", "socket_errors", "version", "moved", "own_modules", "module_finder", "printable"),
+    (
+        "system",
+        "socket_errors",
+        "version",
+        "moved",
+        "own_modules",
+        "module_finder",
+        "printable",
+        "thread_stack",
+    ),
 )
 """The layers from top to bottom. A module may import from its own layer and from those below it."""
 
@@ -429,6 +438,8 @@ def test_only_the_shell_and_the_command_line_touch_the_outside_world(imports: li
     pure = [each for each in pure if each.importer != ROOT / "modules/search/pipeline/dates.py"]
     # This one only needs `sys.modules`.
     pure = [each for each in pure if (each.importer, each.module) != (ROOT / "own_modules.py", "sys")]
+    # This one only asks for the size of the stack.
+    pure = [each for each in pure if each.importer != ROOT / "thread_stack.py"]
     assert [str(each) for each in pure if each.module.partition(".")[0] in IMPURE] == []
 
 

@@ -18,6 +18,8 @@ from collections.abc import Callable
 from functools import cache
 from typing import NamedTuple
 
+from pyredis_cluster.thread_stack import CurrentStack
+
 MIN_BYTES = 21
 """Shorter strings are never compressed."""
 
@@ -35,6 +37,8 @@ class _Library(NamedTuple):
 
     compress: Callable[[bytes, int], bytes | None]
     decompress: Callable[[bytes, int], bytes | None]
+    stack: CurrentStack
+    """`compress` keeps a table of 256 KiB on the C stack."""
 
 
 @cache
@@ -45,7 +49,7 @@ def _library() -> _Library | None:
         from lzf import compress, decompress
     except ImportError:
         return None
-    return _Library(compress, decompress)
+    return _Library(compress, decompress, CurrentStack())
 
 
 def slow_load_advice() -> str:
@@ -56,13 +60,13 @@ def slow_load_advice() -> str:
 
 
 def compress(data: bytes | bytearray) -> bytes | None:
-    """The compressed data; None without liblzf, or if compression saves less than four bytes. O(n).
+    """The compressed data; None without liblzf or a large stack, or if it saves less than four bytes. O(n).
 
     As in Redis, equal data may give different bytes, because liblzf does not clear its hash table.
     """
     library = _library()
     size = len(data)
-    if library is None or not MIN_BYTES <= size < _LIBRARY_LIMIT_BYTES:
+    if library is None or not MIN_BYTES <= size < _LIBRARY_LIMIT_BYTES or not library.stack.is_large:
         return None
     # The binding gives liblzf one byte more than it is told to.
     return library.compress(bytes(data), size - _LEAST_SAVED_BYTES - 1)
