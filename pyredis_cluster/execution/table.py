@@ -65,6 +65,7 @@ class Entry:
         "nested_ns",
         "rejected_calls",
         "subcommands",
+        "touches_only_keys",
     )
 
     def __init__(self, command: Command) -> None:
@@ -81,6 +82,8 @@ class Entry:
         """Whether a transaction queues the command, and neither runs it at once nor refuses it."""
         self.is_direct = not (command.handler is None or command.subcommands or PROTECTED in command.flags)
         """Whether ordinary requests for the command may skip the checks of `gate.py`."""
+        self.touches_only_keys = bool(command.keys) and command.name != "migrate"
+        """Whether the command opens, pauses and closes no socket. Output for other clients is only queued."""
         self.handler: Handler = command.handler or _container_without_subcommand
         self.key_mode = _key_mode(command)
         self.is_asking = self.key_mode == ONE_KEY and ASKING in command.flags

@@ -23,6 +23,7 @@ from pyredis_cluster.protocol.errors import (
 )
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slots import key_slot
+from pyredis_cluster.scripting.strand import on_loop_stack
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
@@ -218,11 +219,12 @@ class ScriptSession(Session):
         elif entry.is_write:
             run.has_written = True
         run.caller.commands += 1
+        call = call_nested if entry.touches_only_keys else _call_on_loop_stack
         if run.replicates_to == REPLICATE_TO_ALL:
-            return call_nested(self, entry, argv)
+            return call(self, entry, argv)
         propagation = server.propagation
         start = propagation.effect_count
-        reply = call_nested(self, entry, argv)
+        reply = call(self, entry, argv)
         propagation.restrict(
             start,
             to_replicas=bool(run.replicates_to & REPLICATE_TO_REPLICAS),
@@ -308,6 +310,10 @@ class ScriptSession(Session):
             if run.slot != slot:
                 return CROSS_SLOT_IN_SCRIPT
         return None
+
+
+def _call_on_loop_stack(session: Session, entry: Entry, argv: Request) -> Reply:
+    return on_loop_stack(call_nested, session, entry, argv)
 
 
 def _lacks_subcommand(entry: Entry, argv: Request) -> bool:

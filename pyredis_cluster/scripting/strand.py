@@ -2,19 +2,26 @@
 
 The function runs on a stack of its own (a greenlet). Without the package greenlet it runs on the stack of its
 caller, and cannot be paused.
+
+Code on a Strand must not start, stop or close anything that the event loop watches. While libuv polls, it has
+a pointer into the C stack, where greenlets overwrite each other, and so uvloop would crash. Code that may do
+so goes through `on_loop_stack`.
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, TypeVar, TypeVarTuple, cast
 
 try:
     from greenlet import error as WrongThreadError  # noqa: N812
     from greenlet import getcurrent, greenlet
 except ImportError:
     greenlet = None
+
+_T = TypeVar("_T")
+_Args = TypeVarTuple("_Args")
 
 
 def can_pause() -> bool:
@@ -39,6 +46,31 @@ class _Raised:
         self.error = error
 
 
+def on_loop_stack(function: Callable[[*_Args], _T], *arguments: *_Args) -> _T:
+    """Return `function(*arguments)`. If this is a Strand, its caller makes the call on its own stack."""
+    if greenlet is None or type(current := getcurrent()) is not _StrandStack:
+        return function(*arguments)
+    result = current.parent.switch(_Errand(function, arguments))
+    if type(result) is _Raised:
+        raise result.error
+    return cast("_T", result)
+
+
+class _Errand(NamedTuple):
+    """A call that a Strand passes to its caller."""
+
+    function: Callable[..., object]
+    arguments: tuple[object, ...]
+
+
+if greenlet is not None:
+
+    class _StrandStack(greenlet):  # type: ignore[misc]
+        """Tells the greenlets of Strands from others, such as those of gevent."""
+
+        __slots__ = ()
+
+
 class Strand:
     """Runs one function at a time. A paused function is kept as long as its Strand exists."""
 
@@ -55,7 +87,7 @@ class Strand:
         if greenlet is None:
             return function()
         if self._greenlet is None or self._greenlet.dead:
-            self._greenlet = greenlet(_serve)
+            self._greenlet = _StrandStack(_serve)
             self._greenlet.switch()
         return self._switch(function)
 
@@ -73,8 +105,11 @@ class Strand:
         return self._switch(None) if function is None else self.run(function)
 
     def pause(self) -> None:
-        """Called by the running function to pause itself. Returns when the function is resumed."""
-        if self._caller is not None:
+        """Called by the running function to pause itself. Returns when the function is resumed.
+
+        Does nothing inside `on_loop_stack`.
+        """
+        if self._caller is not None and self._caller is not getcurrent():
             self._caller.switch(PAUSED)
 
     def abandon(self) -> None:
@@ -83,7 +118,7 @@ class Strand:
         If the function on this Strand calls `abandon` itself, it is not ended, but runs on until it returns.
         """
         left, self._greenlet, self._waiting = self._greenlet, None, None
-        if left is not None and not left.dead and left is not getcurrent():
+        if left is not None and not left.dead and self._caller is None:
             with contextlib.suppress(WrongThreadError):  # Its own thread ends it then.
                 left.throw()
 
@@ -91,9 +126,18 @@ class Strand:
         self._caller = getcurrent()
         # Tell the greenlet through `parent` where to return its result. If it read the caller from this
         # Strand instead, the greenlet and the Strand would form a reference cycle and never be freed.
-        self._greenlet.parent = self._caller
-        result = self._greenlet.switch(value)
-        self._caller = None
+        stack = self._greenlet
+        stack.parent = self._caller
+        try:
+            result = stack.switch(value)
+            while type(result) is _Errand:
+                try:
+                    outcome = result.function(*result.arguments)
+                except BaseException as error:
+                    outcome = _Raised(error)
+                result = stack.switch(outcome)
+        finally:
+            self._caller = None
         if type(result) is _Raised:
             raise result.error
         return result

@@ -26,7 +26,7 @@ from pyredis_cluster.scripting.debugger.console import Console
 from pyredis_cluster.scripting.debugger.copied_server import copy_of
 from pyredis_cluster.scripting.debugger.engine import DebugEngine
 from pyredis_cluster.scripting.scripts import Scripts
-from pyredis_cluster.scripting.strand import PAUSED, Strand
+from pyredis_cluster.scripting.strand import PAUSED, Strand, on_loop_stack
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.call import Call
@@ -151,7 +151,7 @@ class Debugging(Receiver):
 
     def _send(self, data: bytes) -> None:
         assert self._wire is not None
-        self._wire.write(data)
+        on_loop_stack(self._wire.write, data)
 
     # Methods that the connection and the server call
 

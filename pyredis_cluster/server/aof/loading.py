@@ -10,6 +10,7 @@ Source: loadAppendOnlyFiles, loadSingleAppendOnlyFile of Redis 7.2.
 from __future__ import annotations
 
 from functools import partial
+from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.registry import commands_with
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.server.storage.loading import Done
 
+_SCRIPT_COMMANDS: Final = frozenset({b"eval", b"evalsha", b"fcall"})
 _SESSION_ID: Final = 2**64 - 1
 _CORRUPT_TAIL = "aof-load-corrupt-tail-max-size"
 _ERROR_TEXT_CHARACTERS: Final = 4096
@@ -289,11 +291,18 @@ class _FileLoading:
         return False
 
     def _run(self, requests: list[Request]) -> None:
+        from pyredis_cluster.scripting.strand import on_loop_stack
+
         # Loaded commands must not be propagated again.
         propagation = self._server.state.propagation
         propagation.silence()
         try:
-            self._session.apply(requests)
+            # Scripts stay on the Strand, where they can pause. They hand over each of their commands.
+            for are_scripts, group in groupby(requests, _is_script):
+                if are_scripts:
+                    self._session.apply(list(group))
+                else:
+                    on_loop_stack(self._session.apply, list(group))
         finally:
             propagation.resume()
         if self._failure is not None:
@@ -330,9 +339,12 @@ class _FileLoading:
         )
         self._server.state.statistics.unexpected_error_replies += 1
         if self._server.config.text("propagation-error-behavior") == "panic":
-            self._server.panic(
+            from pyredis_cluster.scripting.strand import on_loop_stack
+
+            on_loop_stack(
+                self._server.panic,
                 "This server panicked sending an error to its AOF-loading-client after processing the "
-                f"command '{entry.command.name}'"
+                f"command '{entry.command.name}'",
             )
 
     def _load_library(self, request: Request) -> bool:
@@ -431,6 +443,10 @@ class _FileLoading:
         else:
             log.warning(f"{text}, which is not the last file: restore it from a backup")
         raise StartError
+
+
+def _is_script(request: Request) -> bool:
+    return request[0].lower() in _SCRIPT_COMMANDS
 
 
 def _has_arity(request: Request, arity: int) -> bool:
