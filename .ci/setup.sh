@@ -57,9 +57,9 @@ environment() {
     within 300 uv pip install -q -p .venv/bin/python "${@:3}"
 }
 
-# long_tests LEVEL: the tests that need PostgreSQL have their own part in `full`.
+# long_tests LEVEL: the tests that need PostgreSQL or strace have their own parts in `full`.
 long_tests() {
-    within 2700 .venv/bin/python -m pytest -q -n 4 --level "$1" -m long -k 'not postgresql' --durations 10 \
+    within 2700 .venv/bin/python -m pytest -q -n 4 --level "$1" -m long -k 'not (postgresql or strace)' --durations 10 \
         || repeat_failed
 }
 
