@@ -284,3 +284,8 @@ def test_only_the_ends_of_a_piece_of_a_long_pipeline_are_parsed_strictly():
     with patch.object(StrictParser, "feed", autospec=True, side_effect=StrictParser.feed) as feed:
         assert quickly(pieces) == (requests, None, 0)
     assert sum(len(call.args[1]) for call in feed.call_args_list) < 300
+
+
+def test_a_map_whose_key_is_an_array_is_a_protocol_error() -> None:
+    """Versions of hiredis before 3.1.1 end the process with a segmentation fault."""
+    assert both(b"*1\r\n%1\r\n*1\r\n:1\r\n:2\r\n")[1] == b"expected '$', got '%'"
