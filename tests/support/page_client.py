@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
+import threading
 import uuid
 from http import HTTPStatus
 from http.client import HTTPConnection
@@ -23,6 +24,7 @@ class Tab:
         connection = HTTPConnection(self._host, timeout=_LIMIT_S)
         connection.request("GET", stream)
         self._socket = connection.sock
+        self._reading = threading.Lock()
         self._events = connection.getresponse()
         assert self._events.status == HTTPStatus.OK
         assert self.post("open") == HTTPStatus.ACCEPTED
@@ -36,13 +38,15 @@ class Tab:
 
     def receive(self) -> str:
         """The data of the next event. Raises OSError, and EOFError at the end of the stream."""
-        for line in self._events:
-            if line.startswith(b"data: "):
-                return line.removeprefix(b"data: ").decode()
+        with self._reading:
+            for line in self._events:
+                if line.startswith(b"data: "):
+                    return line.removeprefix(b"data: ").decode()
         raise EOFError
 
     def close(self) -> None:
         """End the stream, also for a thread that waits in `receive`."""
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR)
-        self._events.close()
+        with self._reading:
+            self._events.close()
