@@ -59,6 +59,7 @@ def search_request_of(values: OptionValues, default_budget: int = BUDGET) -> Req
         only=replayed,
         strict_option=strict_option(values.front_end.value, values.get(options.FAIL_ON), kinds, replayed),
         caches=Caches(values.get_all(options.CACHE_KEYS)),
+        harmless_packages=tuple(values.get_all(options.HARMLESS_PACKAGES)),
         has_budget=has_budget,
         time_s=time_s,
     )

@@ -130,6 +130,12 @@ def _severity(text: str) -> str:
     return text
 
 
+def _package(text: str) -> str:
+    if not text.isidentifier():
+        raise ValueError(f"must be the import name of one top-level package, such as lxml, not {text!r}")
+    return text
+
+
 def _file(text: str) -> Path | None:
     if not text:
         return None
@@ -235,6 +241,19 @@ CACHE_KEYS: Final = _declare(
         metavar="PATTERN",
         is_repeatable=True,
         ini_help="patterns for --redis-cache-keys, one per line",
+    )
+)
+HARMLESS_PACKAGES: Final = _declare(
+    Option(
+        "harmless-packages",
+        Group.SEARCH,
+        "Tell --find-bugs that this package only computes, so that calls which use its compiled code may be"
+        " repeated. Can be repeated.",
+        parse=_package,
+        metavar="NAME",
+        is_repeatable=True,
+        only_in=FrontEnd.PYTEST,
+        ini_help="names for --redis-harmless-packages, one per line",
     )
 )
 FAULTS: Final = _declare(

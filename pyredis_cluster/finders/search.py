@@ -70,6 +70,8 @@ class Request:
     strict_option: str = ""
     """The option because of which warnings fail the run, if they do."""
     caches: Caches = Caches()  # noqa: RUF009 - a tuple
+    harmless_packages: tuple[str, ...] = ()
+    """The packages that extra calls may use, although their effects cannot be seen."""
     has_budget: bool = False
     """Whether the user has set a number of runs, which lifts the default limits."""
     time_s: float | None = None

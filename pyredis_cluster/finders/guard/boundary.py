@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import sys
 import tempfile
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
+from types import FrameType
 from typing import Final
 
 from pyredis_cluster.finders.inject.schedule import Abandoned
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT
+from pyredis_cluster.finders.project import PROJECT, Role, package_of
+from pyredis_cluster.finders.record import tracer
 from pyredis_cluster.finders.senders import frames_from
 
 MOCK_IT: Final = "Replace that with a mock in the test, or check them with try_interleavings."
+_RUNNERS: Final = frozenset({"pyredis_cluster", "_pytest", "pluggy", "xdist", "execnet", "pytest_timeout"})
 _is_named_by_tempfile = re.compile(r"tmp[a-z0-9_]{8}").match
 
 
@@ -27,20 +32,38 @@ class Phase(Enum):
     TEST = auto()
     """The test's own code, whose effects are only noted."""
     TEARDOWN = auto()
-    """The end of its fixtures, where only the fate of its SQL transactions matters."""
+    """The end of its fixtures, which may also clean up."""
     EXTRA_CALLS = auto()
     """Calls that the test has not made, whose effects are refused."""
+    REST = auto()
+    """The test's own code after extra calls. It may only have the effects that it had in the rehearsal."""
+    LAST_TEARDOWN = auto()
+    """The end of its fixtures after extra calls, with the same limit."""
 
 
 class Refused(Abandoned):
-    """Ends an extra call before it has an effect outside the process."""
+    """Ends an extra call, or the rest of its test, before it has an effect outside the process."""
+
+
+@dataclass
+class Rehearsed:
+    """What a test has done in its rehearsal, and may therefore do again."""
+
+    handover_lines: set[str] = field(default_factory=set)
+    libraries: set[str] = field(default_factory=set)
+    effects: set[tuple[str, str]] = field(default_factory=set)
+    """The project's line and the advice of each effect. The reason may have a name or port that varies."""
 
 
 class Boundary:
     """The limits of one test. `on_effect` gets each effect beyond them. `scratch` holds `tmp_path`."""
 
-    def __init__(self, on_effect: Callable[[Obstacle], None], scratch: Path | None) -> None:
+    def __init__(
+        self, on_effect: Callable[[Obstacle], None], scratch: Path | None, rehearsed: Rehearsed | None = None
+    ) -> None:
         self.phase = Phase.UNWATCHED
+        self.is_tearing_down = False
+        self.rehearsed = rehearsed or Rehearsed()
         self._on_effect = on_effect
         self._project = Path(os.path.realpath(PROJECT.root))
         self._system_folder = Path(os.path.realpath(tempfile.gettempdir()))
@@ -51,14 +74,37 @@ class Boundary:
 
     @property
     def is_watched(self) -> bool:
-        """Whether all kinds of effects matter now."""
-        return self.phase in (Phase.TEST, Phase.EXTRA_CALLS)
+        """Whether the test or an extra call is running."""
+        return self.phase in (Phase.TEST, Phase.EXTRA_CALLS, Phase.REST)
+
+    @property
+    def sees_effects(self) -> bool:
+        """Whether the test, an extra call or a watched teardown is running."""
+        return self.is_watched or self.is_tearing_down
+
+    @property
+    def is_rehearsal(self) -> bool:
+        """Whether effects are only noted."""
+        return self.phase in (Phase.TEST, Phase.TEARDOWN)
 
     def cross(self, effect: Obstacle) -> None:
-        """Report an effect before it happens. Raises Refused if it must not happen."""
+        """Report an effect before it happens. Raises Refused, or PermissionError in a teardown."""
+        if self.phase in (Phase.REST, Phase.LAST_TEARDOWN):
+            self._refuse_if_new(effect)
+            return
         self._on_effect(effect)
         if self.phase is Phase.EXTRA_CALLS:
             raise Refused(effect.reason)
+        if self.is_rehearsal:
+            self.rehearsed.effects.add((_users_line(), effect.advice))
+
+    def _refuse_if_new(self, effect: Obstacle) -> None:
+        """Refuse an effect that the rehearsal did not have. The results of the extra calls stay valid."""
+        if (_users_line(), effect.advice) in self.rehearsed.effects:
+            return
+        if self.phase is Phase.LAST_TEARDOWN:  # After a BaseException, pytest would skip the other fixtures.
+            raise PermissionError(effect.reason)
+        raise Refused(effect.reason)
 
     def add_temporary(self, path: str | Path) -> None:
         """Let a file or folder count as temporary."""
@@ -74,9 +120,41 @@ class Boundary:
         top_name, *_ = path.relative_to(self._system_folder).parts
         return _is_named_by_tempfile(top_name) is not None
 
+    def is_temporary_descriptor(self, fd: int) -> bool:
+        """Whether an open file has no name, or a temporary one."""
+        for path in self._temporary:
+            with contextlib.suppress(OSError):
+                if os.path.samestat(os.fstat(fd), path.stat()):
+                    return True
+        try:
+            return os.fstat(fd).st_nlink == 0 or self.is_temporary(os.readlink(f"/proc/self/fd/{fd}"))
+        except OSError:
+            return False
+
     def is_in_system_folder(self, name: str) -> bool:
         """Whether a file is directly in the system's folder for temporary files."""
         return Path(os.path.realpath(name)).parent == self._system_folder
+
+
+def _users_line() -> str:
+    """The innermost running line of the project, if any."""
+    for frame in frames_from(sys._getframe(1)):
+        if PROJECT.file_of(frame).is_users:
+            return PROJECT.line_of(frame)
+    return ""
+
+
+def is_work_of_runner(frame: FrameType) -> bool:
+    """Whether pytest or we have led to this frame, with only the standard library in between."""
+    for outer in frames_from(frame):
+        name = str(outer.f_globals.get("__name__"))
+        if outer.f_globals is vars(tracer) or name.startswith(f"{__package__}."):
+            continue  # These only wrap or watch the functions of others.
+        if package_of(outer) in _RUNNERS:
+            return True
+        if PROJECT.file_of(outer).role is not Role.MACHINERY:
+            return False
+    return False
 
 
 def is_called_by(*modules: str) -> bool:

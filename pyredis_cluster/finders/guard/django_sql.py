@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase
+from pyredis_cluster.finders.guard.boundary import Boundary
 from pyredis_cluster.finders.guard.sql import NOT_ROLLED_BACK, Statement, is_temporary_sqlite
 
 
@@ -63,10 +63,10 @@ class DjangoWatch:
             self._boundary.cross(NOT_ROLLED_BACK)
 
     def _commits(self, connection: Any) -> None:
-        """Report the commit of noted writes. During extra calls, roll them back first."""
+        """Report the commit of noted writes. Except in a rehearsal, roll them back first."""
         if not self._boundary.is_watched or connection not in self._written:
             return
-        if self._boundary.phase is Phase.EXTRA_CALLS:
+        if not self._boundary.is_rehearsal:
             connection.rollback()  # With some drivers, the return to autocommit would commit the writes.
         self._boundary.cross(NOT_ROLLED_BACK)
 

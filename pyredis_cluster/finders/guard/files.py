@@ -8,26 +8,26 @@ import gc
 import io
 import os
 import stat
+import sys
 from collections.abc import Callable, Iterator
+from pathlib import PurePath
 from typing import Any, Final
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by
+from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by, is_work_of_runner
+from pyredis_cluster.finders.guard.sql import is_temporary_sqlite
 from pyredis_cluster.finders.points import Obstacle
 
 WRITING_METHODS: Final = frozenset({"write", "writelines", "truncate", "writerow", "writerows"})
 
-_PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
-_FILES: Final = Obstacle(
-    "their tests change files that are not temporary",
-    "Let the test put these files in tmp_path, or check them with try_interleavings.",
-)
+PROCESSES: Final = Obstacle("their tests start or use other processes", MOCK_IT)
+_MOVE_IT: Final = "Let the test put these files in tmp_path, or check them with try_interleavings."
 _WRITING_FLAGS: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _PROCESS_EVENTS: Final = (
     *("subprocess.Popen", "os.system", "os.fork", "os.forkpty", "os.exec", "os.spawn", "os.posix_spawn"),
-    *("os.killpg", "os.startfile", "_winapi.CreateProcess"),
+    *("os.startfile", "_winapi.CreateProcess"),
 )
-_PATH_EVENTS: Final = ("os.chmod", "os.chown", "os.truncate", "os.utime", "shutil.rmtree")
+_PATH_EVENTS: Final = ("os.chmod", "os.chown", "os.truncate", "os.utime")
 """The audit events whose first argument is the path that changes."""
 _LAST_STANDARD_FD: Final = 2
 _FILE_CLASSES: Final = frozenset({io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO})
@@ -45,8 +45,11 @@ class FileWatch:
             **dict.fromkeys(("os.rename", "os.link", "os.symlink"), self._changes_both),
             **dict.fromkeys(("tempfile.mkstemp", "tempfile.mkdtemp"), self._makes_temporary),
             "open": self._opens,
-            "os.mkdir": self._makes_folder,
+            "os.mkdir": self._creates,
             "os.kill": self._signals,
+            "os.killpg": self._signals_group,
+            "shutil.rmtree": self._removes_tree,
+            "sqlite3.connect": self._opens_database,
         }
 
     @contextlib.contextmanager
@@ -76,7 +79,8 @@ class FileWatch:
         if not isinstance(raw, io.FileIO) or raw.closed or raw.fileno() <= _LAST_STANDARD_FD:
             return
         if not stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode):
-            self._changes(raw.name)
+            if not ("a" in raw.mode and _is_log(raw.name)):
+                self._changes(raw.name)
         elif not is_called_by("logging", "_pytest._io", "execnet"):
             self._uses_process()
 
@@ -84,15 +88,23 @@ class FileWatch:
         """Report a call of `os.write`, unless our servers or `tempfile` make it."""
         # The arguments of `os.write` cannot be seen, so its file may be any.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
-            self._boundary.cross(_FILES)
+            self._boundary.cross(Obstacle("their tests write to a descriptor with os.write", MOCK_IT))
 
     def _opens(self, path: Any, mode: object, flags: int) -> None:
         """Check a file that is opened for writing."""
+        if isinstance(path, int) or (flags & os.O_APPEND and _is_log(path)):
+            return  # The writes to a descriptor are checked.
         # `tempfile` opens the folder in which it then creates its file.
         if flags & _WRITING_FLAGS and not os.path.isdir(path):
             self._changes(path)
 
-    def _makes_folder(self, path: Any, *_: object) -> None:
+    def _opens_database(self, path: Any) -> None:
+        """Check a SQLite database that is opened, which creates a missing file."""
+        name = os.fsdecode(path)
+        if not is_temporary_sqlite(name, self._boundary):
+            self._creates(name.removeprefix("file:").partition("?")[0])
+
+    def _creates(self, path: Any, *_: object) -> None:
         if not os.path.exists(path):
             self._changes(path)
 
@@ -105,6 +117,11 @@ class FileWatch:
         """Check a removal. `folder_fd` is negative unless the path is relative to an open folder."""
         # `rmtree` removes by relative names, and its folder was checked.
         if folder_fd < 0 or not is_called_by("shutil"):
+            self._removes_tree(path)
+
+    def _removes_tree(self, path: Any, *_: object) -> None:
+        """Check the removal of a file or folder. A fixture may clean up."""
+        if not self._boundary.is_tearing_down:
             self._changes(path)
 
     def _changes_both(self, source: Any, target: Any, *_: object) -> None:
@@ -112,19 +129,36 @@ class FileWatch:
         self._changes(target)
 
     def _changes(self, path: Any, *_: object) -> None:
-        """Report a change to a named file, unless it is temporary, a log, or belongs to our servers."""
-        if isinstance(path, int) or self._boundary.is_temporary(os.fsdecode(path)):
-            return
+        """Report a change to a file, unless it is temporary, a log, or of our servers or pytest."""
+        if isinstance(path, int):
+            if self._boundary.is_temporary_descriptor(path) or is_work_of_runner(sys._getframe()):
+                return
+            name = f"descriptor {path}"
+        else:
+            name = os.fsdecode(path)
+            if self._boundary.is_temporary(name):
+                return
         if not is_called_by("logging", "pyredis_cluster.server", "pyredis_cluster.deployment.ports"):
-            self._boundary.cross(_FILES)
+            reason = f"their tests change files that are not temporary, such as {os.path.basename(name)}"
+            self._boundary.cross(Obstacle(reason, _MOVE_IT))
 
     def _signals(self, pid: int, number: int) -> None:
         """Report a signal to another process. Signal 0 only asks whether that exists."""
         if number != 0 and pid != os.getpid():
+            self._signals_group()
+
+    def _signals_group(self, *_: object) -> None:
+        """Report a signal, unless a fixture cleans up."""
+        if not self._boundary.is_tearing_down:
             self._uses_process()
 
     def _uses_process(self, *_: object) -> None:
-        self._boundary.cross(_PROCESSES)
+        self._boundary.cross(PROCESSES)
+
+
+def _is_log(path: Any) -> bool:
+    """Whether a file is named like `app.log` or `app.log.1`."""
+    return not isinstance(path, int) and ".log" in PurePath(os.fsdecode(path)).suffixes
 
 
 def _seen_by_profiler(write: Callable[[Any], int]) -> Callable[[Any], int]:

@@ -1,21 +1,23 @@
 """Watches a run of a test for effects outside its process.
 
-An extra call may do only what the test's own call could do. The search restores our servers, and nothing
-else. So three rules apply:
+An extra call may do only what we can see and know to be harmless. The search restores our servers, and
+nothing else. So anything that cannot be seen counts as an outside effect, and four rules apply:
 
 1. A call is repeated only if a rehearsal of its test had no outside effect from that call on. Later effects
    count, because the test may send off what the call has left in memory.
 2. A call is moved to the place of another only if it has the same surroundings there (`surroundings.py`).
 3. If an extra call is about to have an outside effect all the same, it is ended with an exception.
+4. After extra calls, the rest of the test and its teardown may only have the effects of the rehearsal.
 """
 
 from __future__ import annotations
 
+import _socket
 import contextlib
 import queue
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import cache
 from types import FrameType
 from typing import Any, Final
@@ -24,14 +26,22 @@ from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
 from pyredis_cluster.finders.guard.django_sql import DjangoWatch
 from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
 from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
+from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
 from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_of_driver
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
+from pyredis_cluster.finders.guard.unseen import UnseenWatch
 from pyredis_cluster.finders.inject.stage import Actor
+from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role
 from pyredis_cluster.finders.record.gates import GATE
 
-_WATCHED_NAMES: Final = WRITING_METHODS | DRIVER_METHODS | {name.rpartition(".")[2] for name in HANDOVERS}
+_WATCHED_NAMES: Final = (
+    WRITING_METHODS
+    | DRIVER_METHODS
+    | {name.rpartition(".")[2] for name in HANDOVERS}
+    | {"send", "sendall", "handle", "start_new_thread"}
+)
 """The profile function sees every call, and so must dismiss all others quickly."""
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
@@ -41,7 +51,7 @@ class Guard:
     """Reports effects to `boundary`. For the options, see the watches that get them.
 
     Audit events show new files, connections and processes. A profile function shows the use of open files
-    and of SQL drivers, and work that is handed to the background.
+    and of SQL drivers, compiled code, and work that is handed to the background.
     """
 
     def __init__(
@@ -49,48 +59,88 @@ class Guard:
         boundary: Boundary,
         *,
         is_flushed: bool,
-        handover_lines: set[str],
+        harmless_packages: Collection[str],
         allows_sql_writes: bool = False,
     ) -> None:
         self._boundary = boundary
         self._files = FileWatch(boundary)
-        self._handovers = HandoverWatch(boundary, handover_lines)
+        self._handovers = HandoverWatch(boundary)
+        self._unseen = UnseenWatch(boundary, harmless_packages)
         self._django = DjangoWatch(boundary, is_flushed=is_flushed)
-        self.network = NetworkWatch(boundary)
+        self._network = NetworkWatch(boundary)
+        self._loops = LoopWatch(boundary, self._network, self._handovers)
         self.sqlalchemy = SqlAlchemyWatch(boundary, allows_writes=allows_sql_writes)
-        self._handlers = self._files.handlers | self.network.handlers
+        self._handlers = self._files.handlers | self._network.handlers
         self._drivers = {name for name in list(sys.modules) if "." not in name and is_driver(name)}
         self._profile = self._on_profile_event
         self._our_threads: set[int | None] = set()
         self._is_on = False
+        self._has_made_extra_calls = False
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
         """A context for a whole run of the test, with its fixtures."""
         _add_audit_hook()
-        with self.network.installed(), self._django.installed(), self.sqlalchemy.installed():
+        with (
+            self._network.installed(),
+            self._loops.installed(),
+            self._django.installed(),
+            self.sqlalchemy.installed(),
+        ):
             yield
+
+    @contextlib.contextmanager
+    def rehearsing(self) -> Iterator[None]:
+        """Like `installed`, for a rehearsal. It also reports the work that outlives the run."""
+        self._handovers.note_receivers()
+        with self.installed():
+            yield
+        self._handovers.check_leftovers()
 
     @contextlib.contextmanager
     def observing(self) -> Iterator[None]:
-        """A context for the test's own code, whose effects are reported and take place."""
-        with self._watching(Phase.TEST, then=Phase.TEARDOWN):
+        """A context for the test's own code in a rehearsal, whose effects are reported and take place."""
+        with self._stopping(then=Phase.TEARDOWN):
+            self._start(Phase.TEST)
             yield
+
+    def awaiting_extra_calls(self) -> contextlib.AbstractContextManager[None]:
+        """A context for the test's own code, which is guarded from the first extra call on."""
+        return self._stopping(then=Phase.UNWATCHED)
 
     @contextlib.contextmanager
     def refusing(self) -> Iterator[None]:
-        """A context for extra calls, whose effects are reported and refused."""
+        """A context within `awaiting_extra_calls` for these calls, whose effects are reported and refused."""
+        self._has_made_extra_calls = True
         try:
-            with self._files.watching_open_files(), self._watching(Phase.EXTRA_CALLS, then=Phase.UNWATCHED):
-                yield
+            with self._files.watching_open_files():
+                self._start(Phase.EXTRA_CALLS)
+                try:
+                    yield
+                finally:
+                    if self._is_on:  # The time limit may have ended the test before this task.
+                        self._boundary.phase = Phase.REST
         finally:
             self.sqlalchemy.release_locks()
 
     @contextlib.contextmanager
-    def _watching(self, phase: Phase, *, then: Phase) -> Iterator[None]:
-        """A context in which this guard gets audit and profile events. `then` is the phase after it."""
-        previous_profile = sys.getprofile()
-        previous_thread_profile = threading.getprofile()
+    def tearing_down(self) -> Iterator[None]:
+        """A context for the teardown, which is watched in a rehearsal or after extra calls."""
+        phase = self._boundary.phase
+        if phase is not Phase.TEARDOWN and not self._has_made_extra_calls:
+            yield
+            return
+        with self._stopping(then=phase):
+            self._boundary.is_tearing_down = True
+            self._start(Phase.LAST_TEARDOWN if self._has_made_extra_calls else Phase.TEARDOWN)
+            yield
+
+    def unwatched_connection(self) -> Obstacle | None:
+        """The obstacle if compiled code has a connection to the outside, whose use cannot be seen."""
+        return self._loops.unwatched_transport() or self._network.unwatched_connection()
+
+    def _start(self, phase: Phase) -> None:
+        """Begin to get audit and profile events, within `_stopping`."""
         self._our_threads = {
             thread.ident for thread in threading.enumerate() if thread.name == "pyredis-cluster"
         }
@@ -99,15 +149,23 @@ class Guard:
         threading.setprofile(self._profile)
         sys.setprofile(self._profile)
         _WATCHING.append(self)
+
+    @contextlib.contextmanager
+    def _stopping(self, *, then: Phase) -> Iterator[None]:
+        """A context at whose end this guard gets no more events. `then` is the phase after it."""
+        previous_profile = sys.getprofile()
+        previous_thread_profile = threading.getprofile()
         try:
             yield
         finally:
-            _WATCHING.remove(self)
-            self._is_on = False
             self._boundary.phase = then
-            # The profiler of cProfile is not callable, and cannot be set again.
-            sys.setprofile(previous_profile if callable(previous_profile) else None)
-            threading.setprofile(previous_thread_profile)
+            self._boundary.is_tearing_down = False
+            if self._is_on:
+                _WATCHING.remove(self)
+                self._is_on = False
+                # The profiler of cProfile is not callable, and cannot be set again.
+                sys.setprofile(previous_profile if callable(previous_profile) else None)
+                threading.setprofile(previous_thread_profile)
 
     def on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Check an event of any thread."""
@@ -118,34 +176,58 @@ class Guard:
             sys.setprofile(self._profile)
         if handler := self._handlers.get(event):
             handler(*arguments)
+        else:
+            self._unseen.audits(event, arguments)
 
     def _on_profile_event(self, frame: FrameType, event: str, argument: Any) -> None:
-        """Check each call of a function with a watched name. Threads may call this after the watch."""
+        """Check each call and return. Threads may call this after the watch."""
         if not self._is_on:
             _stop_if_abandoned(frame)
         elif event == "c_call":
             if argument.__name__ in _WATCHED_NAMES:
                 self._calls_compiled(argument, frame)
-        elif event == "call" and frame.f_code.co_name in _WATCHED_NAMES:
+            self._unseen.calls(argument, frame)
+        elif event == "call":
             self._enters(frame)
+        elif event == "return":
+            if frame.f_code.co_qualname == "ThreadPoolExecutor.submit":
+                self._handovers.submits(argument, frame.f_back)
+            self._unseen.returns(argument, frame)
 
     def _calls_compiled(self, function: Any, caller: FrameType) -> None:
-        """Check whether a compiled function writes to a file, uses a SQL driver, or fills a queue."""
+        """Check whether a compiled function writes, sends, uses a SQL driver, or hands work over."""
         name = function.__name__
+        receiver = function.__self__
         if name in WRITING_METHODS:
-            self._files.writes_to(function.__self__)
-        elif name in DRIVER_METHODS and is_of_driver(type(function.__self__)):
-            check_driver_call(function.__self__, self._boundary)
-        elif name in ("put", "put_nowait") and isinstance(function.__self__, queue.SimpleQueue):
+            self._files.writes_to(receiver)
+        elif name in DRIVER_METHODS and is_of_driver(type(receiver)):
+            check_driver_call(receiver, self._boundary)
+        elif name in ("put", "put_nowait") and isinstance(receiver, queue.SimpleQueue):
+            self._handovers.check(caller, receiver)
+        elif name in ("send", "sendall") and isinstance(receiver, _socket.socket):
+            self._network.uses(receiver)
+        elif name == "start_new_thread":
             self._handovers.check(caller)
 
     def _enters(self, frame: FrameType) -> None:
+        """Check a function in Python that begins or is resumed."""
+        if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor):
+            _stop_if_abandoned(frame)
+        if frame.f_code.co_name in _WATCHED_NAMES:
+            self._enters_watched(frame)
+        if frame.f_globals.get("__name__") in self._handovers.worker_modules:
+            self._handovers.enters_worker_module(frame)
+        self._unseen.enters(frame)
+
+    def _enters_watched(self, frame: FrameType) -> None:
         """Check whether a Python function belongs to a SQL driver, or hands work to the background."""
         code = frame.f_code
         if code.co_name in DRIVER_METHODS and frame.f_globals.get("__package__") in self._drivers:
             check_driver_call(None, self._boundary)
         elif code.co_qualname in HANDOVERS and PROJECT.role_of(frame) is Role.MACHINERY:
-            self._handovers.check(frame.f_back)
+            self._handovers.check(frame.f_back, frame.f_locals.get("self"))
+        elif code.co_qualname == "Handler.handle" and frame.f_globals.get("__name__") == "logging":
+            self._handovers.logs(frame.f_locals["self"])
 
 
 def _stop_if_abandoned(frame: FrameType) -> None:

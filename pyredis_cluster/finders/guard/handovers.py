@@ -1,15 +1,23 @@
 """Notices when code is about to hand work to a thread, a task or a timer.
 
 Such work may run after the guard has stopped watching. An extra call may therefore hand work over only at the
-lines where the rehearsal has done so, and has shown that work to be harmless.
+lines where the rehearsal has done so, and has shown that work to be harmless. It cannot show that for work
+that goes to a thread, a queue or a log handler which outlives the test.
 """
 
 from __future__ import annotations
 
+import asyncio
+import gc
+import queue
+import sys
+import threading
+from concurrent.futures import Future
 from types import FrameType
-from typing import Final
+from typing import Any, Final
 
-from pyredis_cluster.finders.guard.boundary import Boundary, Phase
+from pyredis_cluster.finders.guard import harmless
+from pyredis_cluster.finders.guard.boundary import Boundary, is_called_by
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
 from pyredis_cluster.finders.record import tracer
@@ -23,33 +31,97 @@ HANDOVERS: Final = frozenset(
         *("Thread.start", "ThreadPoolExecutor.submit", "ProcessPoolExecutor.submit"),
         *("Queue.put", "Queue.put_nowait"),
         *("create_task", "ensure_future", "BaseEventLoop.create_task", "BaseEventLoop.call_later"),
+        "BaseEventLoop.call_at",
     }
 )
 """The qualified names of the standard library's functions that accept work for later."""
+_OUTLIVING: Final = Obstacle(
+    "their calls hand work to a thread or queue that outlives the test",
+    "Replace it with a mock, or let a fixture start and stop it for each test.",
+)
+_POOLS: Final = ("concurrent.futures", "anyio", "asgiref", "trio", "urllib3")
+"""Their threads and queues stay, but are idle between the jobs that they get."""
+_THREAD_END_S: Final = 0.2
 
 
 class HandoverWatch:
-    """A rehearsal adds the project's lines that hand work over to `known_lines`."""
+    """A rehearsal notes the project's lines that hand work over."""
 
-    def __init__(self, boundary: Boundary, known_lines: set[str]) -> None:
+    def __init__(self, boundary: Boundary) -> None:
         self._boundary = boundary
-        self._known_lines = known_lines
+        self._old_queues: dict[int, object] = {}
+        self._old_workers: dict[int, object] = {}
+        """The objects whose methods run in threads that are older than the test, by their ids."""
+        self._started: list[threading.Thread] = []
+        self._futures: list[Future[object]] = []
+        self.worker_modules: set[str] = set()
+        """The modules of these methods."""
 
-    def check(self, caller: FrameType | None) -> None:
-        """Check a frame that calls one of the `HANDOVERS`, or fills a compiled queue."""
+    def note_receivers(self) -> None:
+        """Before the fixtures of a rehearsal, note the queues and workers that exist already. O(objects)."""
+        queues = (queue.Queue, queue.SimpleQueue, asyncio.Queue)
+        self._old_queues = {id(each): each for each in gc.get_objects() if issubclass(type(each), queues)}
+        for thread_id, innermost in sys._current_frames().items():
+            if thread_id == threading.get_ident():
+                continue
+            for frame in frames_from(innermost):
+                if PROJECT.file_of(frame).role is Role.APPLICATION and "self" in frame.f_locals:
+                    self._old_workers[id(frame.f_locals["self"])] = frame.f_locals["self"]
+                    self.worker_modules.add(str(frame.f_globals.get("__name__")))
+
+    def check(self, caller: FrameType | None, receiver: object = None) -> None:
+        """Check a frame that calls one of the `HANDOVERS` on `receiver`, or fills a compiled queue."""
         line = _responsible_line(caller)
         if line is None:
             return
-        if self._boundary.phase is Phase.TEST:
-            self._known_lines.add(line)
-        elif line not in self._known_lines:
+        known_lines = self._boundary.rehearsed.handover_lines
+        if not self._boundary.is_rehearsal:
+            if line not in known_lines:
+                self._boundary.cross(BACKGROUND)
+            return
+        known_lines.add(line)
+        if is_called_by(*_POOLS):
+            return
+        if id(receiver) in self._old_queues:
+            self._boundary.cross(_OUTLIVING)
+        elif isinstance(receiver, threading.Thread):
+            self._started.append(receiver)
+
+    def submits(self, future: Any, caller: FrameType | None) -> None:
+        """Note the future of a job that an executor has accepted."""
+        if self._boundary.is_rehearsal and future is not None and _responsible_line(caller) is not None:
+            self._futures.append(future)
+
+    def enters_worker_module(self, frame: FrameType) -> None:
+        """Report the call of a method of an object that has its own thread, as a batching exporter does."""
+        is_workers = id(frame.f_locals.get("self")) in self._old_workers
+        if is_workers and _responsible_line(frame.f_back) is not None and not is_called_by(*_POOLS):
+            self._boundary.cross(_OUTLIVING)
+
+    def logs(self, handler: object) -> None:
+        """Report a record for a log handler that may keep it, and send it after the test."""
+        names = [f"{kind.__module__}.{kind.__qualname__}" for kind in type(handler).__mro__]
+        if harmless.LOG_HANDLERS.isdisjoint(names):
+            reason = f"their tests log to a {type(handler).__name__}, which may send its records elsewhere"
+            self._boundary.cross(Obstacle(reason, "Remove that log handler in the tests."))
+
+    def check_leftovers(self) -> None:
+        """After the teardown of a rehearsal, report the threads and jobs of the test that have not ended."""
+        for thread in self._started:
+            if thread.is_alive():
+                thread.join(_THREAD_END_S)
+            if thread.is_alive():
+                self._boundary.cross(_OUTLIVING)
+                return
+        if not all(future.done() for future in self._futures):
             self._boundary.cross(BACKGROUND)
 
 
 def _responsible_line(caller: FrameType | None) -> str | None:
     """The innermost line of the project; None if the work is only a pause, a Redis client's, or our own."""
     for frame in frames_from(caller):
-        if frame.f_globals is vars(tracer):  # It wraps some of these functions.
+        if frame.f_globals is vars(tracer) or frame.f_globals.get("__package__") == __package__:
+            # These wrap some of the functions.
             continue
         file = PROJECT.file_of(frame)
         if file.is_users:

@@ -39,54 +39,42 @@ class NetworkWatch:
         self._own_ends: set[object] = set()
         """The ports and paths that sockets of this process have had."""
         self.handlers: dict[str, Callable[..., None]] = dict.fromkeys(
-            ("socket.connect", "socket.sendto", "socket.sendmsg"), self._uses
+            ("socket.connect", "socket.sendto", "socket.sendmsg"), self.uses
         )
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
-        """A context that also watches what has no audit event: open connections, and those of uvloop."""
+        """A context that also watches what has no audit event: the use of open connections."""
         with contextlib.ExitStack() as patches:
-            for kind, name in ((socket.socket, "send"), (socket.socket, "sendall"), (ssl.SSLSocket, "send")):
+            plain, secure = socket.socket, ssl.SSLSocket
+            for kind, name in ((plain, "send"), (plain, "sendall"), (secure, "send"), (secure, "write")):
                 if hasattr(kind, name):  # A plugin may have replaced the class.
                     patches.enter_context(patch.object(kind, name, self._checking_peer(getattr(kind, name))))
-            if uvloop := sys.modules.get("uvloop"):
-                patches.enter_context(self._watching_loops(uvloop.Loop))
             yield
 
     def _checking_peer(self, send: Any) -> Any:
         """Wrap a socket's `send` method, so that it first checks the socket's peer."""
 
         def checked(sender: socket.socket, *args: Any, **options: Any) -> Any:
-            self._uses(sender)
+            self.uses(sender)
             return send(sender, *args, **options)
 
         return checked
 
-    def _watching_loops(self, loop_class: Any) -> contextlib.AbstractContextManager[object]:
-        """A context in which the event loops of this class check each new connection's address."""
-        create_connection = loop_class.create_connection
-
-        def checked(loop: Any, factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
-            if host and port:
-                self._reaches((host, int(port)))
-            return create_connection(loop, factory, host, port, **options)
-
-        return patch.object(loop_class, "create_connection", checked)
-
-    def _uses(self, sender: socket.socket, address: Any = None) -> None:
+    def uses(self, sock: _socket.socket, address: Any = None) -> None:
         """Check the address that a socket connects or sends to, by default its peer."""
         if not address:
-            address = _peer_of(sender)
-        self._reaches(address)
+            address = _peer_of(sock)
+        self.reaches(address)
 
-    def _reaches(self, address: Any) -> None:
+    def reaches(self, address: Any) -> None:
         """Report the use of an outside address, except by our servers or an ORM, which has its own watch."""
-        if not self._boundary.is_watched or self._is_own(address):
+        if not self._boundary.sees_effects or self.is_own(address):
             return
         if not is_called_by("pyredis_cluster.server", *ORMS):
             self._boundary.cross(Obstacle(f"their tests use the server at {_text_of(address)}", MOCK_IT))
 
-    def _is_own(self, address: Any) -> bool:
+    def is_own(self, address: Any) -> bool:
         """Whether a socket of this process has that address. The ends of a socket pair have none."""
         if not address:
             return True
@@ -101,7 +89,7 @@ class NetworkWatch:
         outside = {
             opened
             for opened in _open_sockets()
-            if isinstance(opened.peer, tuple) and not self._is_own(opened.peer)
+            if isinstance(opened.peer, tuple) and not self.is_own(opened.peer)
         }
         if not outside:
             return None

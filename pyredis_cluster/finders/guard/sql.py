@@ -17,6 +17,7 @@ ORMS: Final = ("django.db.backends", "sqlalchemy")
 """The packages whose use of a driver is watched statement by statement."""
 DRIVER_METHODS: Final = frozenset(
     {"execute", "executemany", "executescript", "callproc", "commit", "copy", "copy_from", "copy_expert"}
+    | {"backup", "blobopen"}
 )
 NOT_ROLLED_BACK: Final = Obstacle(
     "their SQL writes may outlast the test",

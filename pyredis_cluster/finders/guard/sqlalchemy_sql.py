@@ -77,7 +77,9 @@ class SqlAlchemyWatch:
         statement = Statement.of(sql)
         if phase is Phase.EXTRA_CALLS and _ROW_LOCK.search(sql):
             self._boundary.cross(NO_ROW_LOCKS)
-        if phase is Phase.UNWATCHED or statement is Statement.HARMLESS or self._is_disposable(connection):
+        if phase in (Phase.UNWATCHED, Phase.LAST_TEARDOWN):
+            return
+        if statement is Statement.HARMLESS or self._is_disposable(connection):
             return
         # A fixture may clean up as it likes. But it may also save objects that a call has left in a session.
         if phase is Phase.TEARDOWN and verb_of(sql) not in ("INSERT", "UPDATE"):
@@ -102,7 +104,7 @@ class SqlAlchemyWatch:
         if connection not in self._uncommitted:
             return
         self._uncommitted.discard(connection)
-        if self._boundary.phase in (Phase.EXTRA_CALLS, Phase.UNWATCHED):  # The writes are of extra calls.
+        if not self._boundary.is_rehearsal:  # The writes may be those of extra calls.
             _roll_back_in_driver(connection)
         self._boundary.cross(NOT_ROLLED_BACK)
 

@@ -183,7 +183,7 @@ class PairTracer(Tracer):
         is_moved = len(self._starts) > 1  # Otherwise, a call is paired with itself at its own place.
         if is_moved and not self._has_same_surroundings(frame):
             return OTHER_SURROUNDINGS
-        return self._guard.network.unwatched_connection()
+        return self._guard.unwatched_connection()
 
     def _has_same_surroundings(self, frame: FrameType) -> bool:
         """Whether the earlier call has ended, and the test has changed no patch, setting or context since."""

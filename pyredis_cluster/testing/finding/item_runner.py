@@ -41,6 +41,7 @@ class ActiveRun:
     limit_s: float | None
     choice: Choice
     watch: Watch = lambda injector, error_of: contextlib.nullcontext()
+    watch_teardown: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
     options: dict[str, bool] = field(default_factory=dict)
     injector: Injector | None = None
     error: BaseException | None = None
@@ -144,7 +145,8 @@ class ItemRunner(ChildProcessHooks):
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, Any, None]:
         """End fixtures that hang, for example because they wait for a worker."""
-        with self.limiting_fixtures(item, self.current):
+        watch = contextlib.nullcontext if self.current is None else self.current.watch_teardown
+        with self.limiting_fixtures(item, self.current), watch():
             yield
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)

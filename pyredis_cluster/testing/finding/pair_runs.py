@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from types import TracebackType
 from typing import Final, NamedTuple
@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 import pytest
 
 from pyredis_cluster.finders.engine import RunSpec
-from pyredis_cluster.finders.guard.boundary import Boundary
+from pyredis_cluster.finders.guard.boundary import Boundary, Rehearsed
 from pyredis_cluster.finders.guard.guard import Guard
 from pyredis_cluster.finders.guard.rehearsal import CallId, Rehearsal
 from pyredis_cluster.finders.judge.caches import Caches
@@ -26,7 +26,7 @@ from pyredis_cluster.server import real_time
 from pyredis_cluster.testing.finding import pytest_internals
 from pyredis_cluster.testing.finding.concurrent_calls import PairTracer
 from pyredis_cluster.testing.finding.django_tests import flushes_database
-from pyredis_cluster.testing.finding.item_runner import ActiveRun
+from pyredis_cluster.testing.finding.item_runner import ActiveRun, Watch
 
 _NOT_REHEARSED: Final = Obstacle(
     "their tests fail while the search watches their effects",
@@ -39,13 +39,19 @@ class _Permissions(NamedTuple):
 
     obstacles: dict[CallId, Obstacle | None]
     allows_sql_writes: bool
-    handover_lines: set[str]
+    rehearsed: Rehearsed
 
 
 class PairRuns:
     """Rehearses each test, and then overlaps the calls that are safe to repeat. `run_test` makes one run."""
 
-    def __init__(self, run_test: Callable[[pytest.Item, ActiveRun], ActiveRun], caches: Caches) -> None:
+    def __init__(
+        self,
+        run_test: Callable[[pytest.Item, ActiveRun], ActiveRun],
+        caches: Caches,
+        harmless_packages: Collection[str],
+    ) -> None:
+        self._harmless_packages = harmless_packages
         self._run_test = run_test
         self._caches = caches
         self._has_debugged = False
@@ -67,11 +73,13 @@ class PairRuns:
                 return Run(injection=Injection(spec.point, obstacle=obstacle))
 
         refusals: list[Obstacle] = []
-        boundary = Boundary(refusals.append, pytest_internals.base_temp_directory(item.config))
+        boundary = Boundary(
+            refusals.append, pytest_internals.base_temp_directory(item.config), permissions.rehearsed
+        )
         guard = Guard(
             boundary,
             is_flushed=flushes_database(item),
-            handover_lines=permissions.handover_lines,
+            harmless_packages=self._harmless_packages,
             allows_sql_writes=permissions.allows_sql_writes,
         )
         with guard.installed():
@@ -86,25 +94,22 @@ class PairRuns:
     def _rehearse(self, item: pytest.Item, spec: RunSpec) -> _Permissions:
         """Run the test without extra calls, and watch its effects."""
         rehearsal = Rehearsal()
-        handover_lines: set[str] = set()
         boundary = Boundary(rehearsal.note_effect, pytest_internals.base_temp_directory(item.config))
-        guard = Guard(boundary, is_flushed=flushes_database(item), handover_lines=handover_lines)
+        guard = Guard(boundary, is_flushed=flushes_database(item), harmless_packages=self._harmless_packages)
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
             with rehearsal.tracing(), guard.observing():
                 yield
 
-        with guard.installed():
-            active = self._run_test(
-                item, ActiveRun(point=None, limit_s=spec.limit_s, choice=Choice(), watch=watching)
-            )
+        with guard.rehearsing():
+            active = self._run_test(item, _guarded_run(spec, watching, guard))
         obstacles = dict(rehearsal.obstacles())
         if active.error is not None:  # The rest of the test was not seen.
             for call, obstacle in obstacles.items():
                 if obstacle is None:
                     obstacles[call] = _NOT_REHEARSED
-        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, handover_lines)
+        return _Permissions(obstacles, guard.sqlalchemy.has_seen_rollback, boundary.rehearsed)
 
     def _search(self, item: pytest.Item, spec: RunSpec, guard: Guard) -> PairTracer:
         """Run the test with a tracer that overlaps the pair. With `--pdb`, debug the first race."""
@@ -113,17 +118,24 @@ class PairRuns:
 
         @contextlib.contextmanager
         def watching(*_: object) -> Iterator[None]:
-            with pair.tracing():
+            with guard.awaiting_extra_calls(), pair.tracing():
                 yield
             if pair.stopped:
                 race, stop = pair.stopped
                 self._has_debugged = True
                 _debug(item.config, quoted(spec.test.run, race_text(race)), stop)
 
-        self._run_test(item, ActiveRun(point=None, limit_s=spec.limit_s, choice=Choice(), watch=watching))
+        self._run_test(item, _guarded_run(spec, watching, guard))
         if pair.own_error is not None:
             raise pair.own_error
         return pair
+
+
+def _guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:
+    """A run without a fault, whose teardown the guard watches."""
+    return ActiveRun(
+        point=None, limit_s=spec.limit_s, choice=Choice(), watch=watch, watch_teardown=guard.tearing_down
+    )
 
 
 def _debug(config: pytest.Config, text: str, stopped: BaseException) -> None:

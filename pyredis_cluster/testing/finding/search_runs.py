@@ -57,7 +57,7 @@ class SearchRuns:
         self._rows = rows
         self._latest: pytest.Item | None = None
         self._choice = request.choice
-        self._pairs = PairRuns(self._run_with_retry, request.caches)
+        self._pairs = PairRuns(self._run_with_retry, request.caches, request.harmless_packages)
         self._recovered: set[object] = set()
         """The functions and faults after which a second call has worked."""
 

@@ -26,7 +26,7 @@ database = sqlite3.connect(HOME / "orders.db", check_same_thread=False)
 database.execute("CREATE TABLE IF NOT EXISTS orders (name TEXT)")
 outbox = []
 charges = []
-"""Stands for a payment in compiled code, which no guard can see."""
+"""Stands for a payment that is only sent after the tests, which no guard can see."""
 settings = {"payments": "live"}
 is_dry_run = contextvars.ContextVar("is_dry_run", default=False)
 local = threading.local()

@@ -1,0 +1,126 @@
+"""Tells which compiled module is behind a function, a class or an object, without running their code."""
+
+from __future__ import annotations
+
+import sys
+from functools import lru_cache, partial
+from importlib.machinery import EXTENSION_SUFFIXES
+from types import BuiltinFunctionType, MethodDescriptorType, MethodType, ModuleType, WrapperDescriptorType
+from typing import Any, Final
+
+_IS_HEAP_TYPE: Final = 1 << 9
+_IS_IMMUTABLE_TYPE: Final = 1 << 8
+_FRONTS: Final = ("ctypes", "shelve", "multiprocessing.shared_memory", "multiprocessing.sharedctypes")
+"""Modules in Python whose objects reach compiled code through operators, which are not reported as calls."""
+_FUNCTION_CLASSES: Final = ("cython_function_or_method", "fused_cython_function", "nb_func", "nb_method")
+
+
+def origins_of(value: Any) -> tuple[str, ...]:
+    """The names of the compiled modules whose code may run when a value is used."""
+    kind = type(value)
+    if kind is BuiltinFunctionType:
+        return (origin_of_function(value),)
+    if kind is MethodType:
+        return origins_of(value.__func__)
+    if kind is partial:
+        return origins_of(value.func)
+    if kind is memoryview:
+        return _origins_of_view(value)
+    if kind.__name__ in _FUNCTION_CLASSES:
+        return (str(value.__module__),)
+    return _origins_of_class(value if issubclass(kind, type) else kind)
+
+
+def origin_of_function(function: Any) -> str:
+    """The name of the module that defines a built-in function or method."""
+    owner = function.__self__
+    kind = type(owner)
+    if kind is ModuleType:
+        return str(owner.__name__)
+    if function.__module__:
+        return str(function.__module__)
+    return _origin_of_method(owner if issubclass(kind, type) else kind, function.__name__)
+
+
+def _origins_of_view(view: memoryview) -> tuple[str, ...]:
+    try:
+        return origins_of(view.obj)
+    except ValueError:  # It was released.
+        return ()
+
+
+def _origin_of_method(kind: type, name: str) -> str:
+    """The module of the first compiled base that has this method."""
+    for base in kind.__mro__:
+        if name in vars(base) and (origin := _compiled_module_of(_ById(base))):
+            return origin
+    return "builtins"
+
+
+def _origins_of_class(kind: type) -> tuple[str, ...]:
+    return _origins_of_bases(_ById(kind))
+
+
+class _ById:
+    """A class as the key of a cache. Its metaclass may have made it unhashable."""
+
+    __slots__ = ("kind",)
+
+    def __init__(self, kind: type) -> None:
+        self.kind = kind
+
+    def __hash__(self) -> int:
+        return id(self.kind)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _ById) and other.kind is self.kind
+
+
+@lru_cache(maxsize=4096)
+def _origins_of_bases(key: _ById) -> tuple[str, ...]:
+    origins = (_compiled_module_of(_ById(base)) for base in key.kind.__mro__)
+    # The common base of pybind11's classes does nothing by itself.
+    return tuple(origin for origin in origins if origin not in ("", "builtins", "pybind11_builtins"))
+
+
+@lru_cache(maxsize=4096)
+def _compiled_module_of(key: _ById) -> str:
+    """The module of a class that is itself compiled; empty for a class in Python."""
+    kind = key.kind
+    name = vars(kind).get("__module__")
+    if not isinstance(name, str):
+        name = vars(type)["__module__"].__get__(kind) if not kind.__flags__ & _IS_HEAP_TYPE else ""
+    if name in _FRONTS or _is_extension(sys.modules.get(name)):
+        return "" if issubclass(kind, BaseException) else name
+    if not _has_compiled_methods(kind):
+        return ""
+    is_unnamed = name == "builtins" and kind.__flags__ & (_IS_HEAP_TYPE | _IS_IMMUTABLE_TYPE) == _IS_HEAP_TYPE
+    if is_unnamed or not name:  # as with PyO3
+        return _extension_with(kind)
+    return name
+
+
+def _has_compiled_methods(kind: type) -> bool:
+    """Whether a class has a compiled method or constructor of its own."""
+    for member in list(vars(kind).values()):
+        if type(member) in (MethodDescriptorType, WrapperDescriptorType) and member.__objclass__ is kind:
+            return True
+        if type(member) is BuiltinFunctionType and member.__self__ is kind:
+            return True
+        if type(member).__name__ == "instancemethod":  # of pybind11
+            return True
+    return False
+
+
+def _is_extension(module: object) -> bool:
+    if type(module) is not ModuleType:
+        return False
+    return str(vars(module).get("__file__")).endswith(tuple(EXTENSION_SUFFIXES))
+
+
+def _extension_with(kind: type) -> str:
+    """The name of the extension that exports a class, or else the name of the class."""
+    for name, module in list(sys.modules.items()):
+        if _is_extension(module) and vars(module).get(kind.__name__) is kind:
+            return name
+    return kind.__name__

@@ -1,0 +1,65 @@
+"""Finds the objects that a function can reach by its names, without running any of their code."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Iterator
+from types import FrameType, FunctionType, GetSetDescriptorType, MemberDescriptorType
+from typing import Any, Final
+
+_DEPTH: Final = 3
+"""How many attributes or items are followed from a name, as in `self.clients["mail"].send`."""
+_MOST_ITEMS: Final = 32
+_PLAIN: Final = frozenset(map(id, (type(None), bool, int, float, str, bytes, FunctionType)))
+
+
+def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
+    """Yield a frame's variables, the globals that its code names, and their attributes that it names.
+
+    `with_items` adds the content of small containers.
+    """
+    names = frame.f_code.co_names
+    level = list(frame.f_locals.values()) if frame.f_locals is not frame.f_globals else []
+    level += [frame.f_globals.get(name, sys.modules.get(name)) for name in names]
+    seen: dict[int, object] = {}
+    for depth in range(_DEPTH + 1):
+        new = {id(value): value for value in level if id(type(value)) not in _PLAIN and id(value) not in seen}
+        seen |= new
+        yield from new.values()
+        if depth == _DEPTH:
+            return
+        level = []
+        for value in new.values():
+            level += _attributes_of(value, names)
+            if with_items:
+                level += _items_of(value)
+
+
+def _attributes_of(value: Any, names: tuple[str, ...]) -> Iterator[object]:
+    """Yield the stored attributes with these names, of an object and of its classes."""
+    kind = type(value)
+    for base in (value if issubclass(kind, type) else kind).__mro__[:-1]:
+        members = vars(base)
+        for name in members.keys() & names:
+            member = members[name]
+            if type(member) is MemberDescriptorType:  # a slot
+                with contextlib.suppress(AttributeError, TypeError):
+                    yield member.__get__(value)
+            elif type(member) is staticmethod:
+                yield member.__func__
+            else:
+                yield member
+        storage: Any = members.get("__dict__")
+        if type(storage) in (GetSetDescriptorType, MemberDescriptorType):
+            with contextlib.suppress(Exception):  # The value is the class itself, or an empty proxy.
+                stored = storage.__get__(value)
+                yield from [stored[name] for name in names if name in stored]
+
+
+def _items_of(value: Any) -> list[object]:
+    if type(value) is dict and len(value) <= _MOST_ITEMS:
+        return list(value.values())
+    if (type(value) is list or type(value) is tuple) and len(value) <= _MOST_ITEMS:
+        return list(value)
+    return []

@@ -1,0 +1,148 @@
+"""Notices when code is about to do something that no other watch can look into.
+
+That is compiled code, an unknown audit event, or a library that the rehearsal has not entered. Python reports
+the calls of built-in functions, but not those of classes, Cython, ctypes or cffi. So a function counts as
+using all compiled code that it can reach by its names, or that another function returns to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Collection
+from types import BuiltinFunctionType, CodeType, FrameType, ModuleType
+from typing import Any, Final
+
+from pyredis_cluster.finders.guard import harmless
+from pyredis_cluster.finders.guard.boundary import Boundary, Phase, is_called_by, is_work_of_runner
+from pyredis_cluster.finders.guard.origins import origin_of_function, origins_of
+from pyredis_cluster.finders.guard.references import reachable_from
+from pyredis_cluster.finders.inject.stage import Actor
+from pyredis_cluster.finders.points import Obstacle
+from pyredis_cluster.finders.project import PROJECT, Role, package_of
+from pyredis_cluster.finders.record.gates import GATE
+from pyredis_cluster.finders.senders import frames_from
+
+_WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
+"""`loops.py` watches the effects of these modules."""
+_MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_interleavings."
+
+
+class UnseenWatch:
+    """`packages` are those that the user has declared harmless."""
+
+    def __init__(self, boundary: Boundary, packages: Collection[str]) -> None:
+        self._boundary = boundary
+        self._declared = frozenset(packages)
+        self._harmless = harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared
+        self._cleared: dict[int, CodeType] = {}
+        """The functions of libraries that need no second look, by their ids."""
+        self._cleared_methods: set[tuple[int, str]] = set()
+        """The id of the class and the name of each harmless method of a built-in class."""
+
+    def calls(self, function: Any, caller: FrameType) -> None:
+        """Check the call of a built-in function or method."""
+        kind = type(function.__self__)
+        name = function.__name__
+        if (id(kind), name) in self._cleared_methods:
+            return
+        origin = origin_of_function(function)
+        if origin == "builtins" and kind is not ModuleType and kind.__module__ == "builtins":
+            if function.__self__ is not None and not issubclass(kind, type):
+                self._cleared_methods.add((id(kind), name))
+        elif origin in harmless.STANDARD_FUNCTIONS:
+            is_helper = kind is not ModuleType or name.startswith(("_path_", "_get", "_is", "_find"))
+            if not is_helper and name not in harmless.STANDARD_FUNCTIONS[origin]:
+                self._uses(origin, caller, f"{origin}.{name}")
+        else:
+            self._uses(origin, caller)
+
+    def enters(self, frame: FrameType) -> None:
+        """Check a function in Python that begins or is resumed."""
+        code = frame.f_code
+        if id(code) in self._cleared:
+            return
+        file = PROJECT.file_of(frame)
+        if file.role in (Role.MACHINERY, Role.CLIENT):
+            self._cleared[id(code)] = code
+            return
+        is_known = file.is_users or self._enters_library(frame)
+        values = [*reachable_from(frame, with_items=file.is_users), asyncio._get_running_loop()]
+        are_harmless = [self._holds(value, frame) for value in values]
+        if is_known and not file.is_users and all(are_harmless):
+            self._cleared[id(code)] = code
+
+    def returns(self, value: object, frame: FrameType) -> None:
+        """Check a value that a function returns to the project's code."""
+        caller = frame.f_back
+        if value is not None and caller is not None and PROJECT.file_of(caller).is_users:
+            self._holds(value, caller)
+
+    def audits(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Check an audit event that no other watch handles."""
+        package, _, _ = event.partition(".")
+        if event in harmless.AUDIT_EVENTS or package in harmless.AUDIT_EVENTS or package in self._declared:
+            return
+        caller = sys._getframe(1)
+        if event != "import":
+            self._report(
+                package, caller, f"their tests cause the audit event {event}, which may have effects"
+            )
+        elif arguments[1] is not None and not _is_standard(arguments[0]):  # An extension is being loaded.
+            self._uses(arguments[0], caller)
+
+    def _enters_library(self, frame: FrameType) -> bool:
+        """Note a library in a rehearsal, and report another one in an extra call. Returns if it is known."""
+        package = package_of(frame)
+        libraries = self._boundary.rehearsed.libraries
+        if self._boundary.is_rehearsal:
+            libraries.add(package)
+        if package in libraries or package in self._harmless:
+            return True
+        is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor)
+        if is_in_extra_call and not any(outer.f_code.co_name == "__del__" for outer in frames_from(frame)):
+            self._boundary.cross(
+                Obstacle(
+                    f"an extra call would enter {package}, which their tests do not use",
+                    f"Let the test reach that branch, or mock {package}. {_declare_it(package)}",
+                )
+            )
+        return False
+
+    def _holds(self, value: object, frame: FrameType) -> bool:
+        """Check a value that a frame may use. Returns whether it is harmless wherever it is used."""
+        is_harmless = True
+        for origin in origins_of(value):
+            # `calls` sees the use of these, and knows more about them.
+            if origin in harmless.STANDARD_FUNCTIONS or (
+                type(value) is BuiltinFunctionType and _is_standard(origin)
+            ):
+                continue
+            is_harmless &= self._uses(origin, frame)
+        return is_harmless
+
+    def _uses(self, origin: str, frame: FrameType, name: str = "") -> bool:
+        """Report the use of a compiled module, unless it is harmless. Returns whether it is."""
+        package, _, _ = origin.partition(".")
+        if package in self._harmless or origin == "os":  # `os` only has the classes of results.
+            return True
+        # An ORM shows the statements that it gives to its driver.
+        if not is_called_by("django.db", "sqlalchemy"):
+            self._report(
+                package, frame, f"their tests use {name or package}, whose compiled code cannot be watched"
+            )
+        return False
+
+    def _report(self, package: str, frame: FrameType, reason: str) -> None:
+        if is_work_of_runner(frame):
+            return
+        advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_declare_it(package)}"
+        self._boundary.cross(Obstacle(reason, advice))
+
+
+def _is_standard(module: str) -> bool:
+    return module.partition(".")[0] in sys.stdlib_module_names
+
+
+def _declare_it(package: str) -> str:
+    return f"If it only computes, pass --redis-harmless-packages={package}."

@@ -1,0 +1,74 @@
+"""What the guard cannot look into counts as an effect."""
+
+import ctypes
+import json
+import logging.handlers
+import mmap
+import os
+import queue
+import sys
+from types import SimpleNamespace
+
+import pytest
+
+from pyredis_cluster.finders.guard.boundary import Boundary, Refused
+from pyredis_cluster.finders.guard.guard import Guard
+
+library = SimpleNamespace(version=ctypes.pythonapi.Py_IsInitialized)
+
+
+def rehearse(function, packages=()):
+    effects = []
+    guard = Guard(Boundary(effects.append, None), is_flushed=False, harmless_packages=packages)
+    with guard.rehearsing(), guard.observing():
+        function()
+    return "; ".join(effect.reason for effect in effects)
+
+
+def log_to_buffer():
+    logging.handlers.BufferingHandler(9).handle(logging.makeLogRecord({}))
+
+
+def hash_with_extension():
+    import crcmod
+
+    return crcmod.mkCrcFun(0x11021)(b"a")
+
+
+@pytest.mark.parametrize(
+    ("function", "reason"),
+    [
+        (lambda: library.version() == 1, "ctypes"),
+        (lambda: mmap.mmap(-1, 1).close(), "mmap"),
+        (lambda: sys.audit("shop.charge"), "shop.charge"),
+        (log_to_buffer, "BufferingHandler"),
+        (hash_with_extension, "crcmod"),
+    ],
+)
+def test_an_unseen_effect_is_named(function, reason):
+    assert reason in rehearse(function)
+
+
+def test_a_queue_that_is_older_than_the_test_is_an_effect():
+    jobs = queue.Queue()
+    assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
+
+
+def test_computing_is_no_effect():
+    assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
+
+
+def test_a_declared_package_is_no_effect():
+    assert rehearse(hash_with_extension, ["crcmod"]) == ""
+
+
+def test_the_rest_of_the_run_is_guarded():
+    guard = Guard(Boundary([].append, None), is_flushed=False, harmless_packages=())
+    with guard.installed():
+        with guard.awaiting_extra_calls():
+            with guard.refusing():
+                pass
+            with pytest.raises(Refused):
+                sys.audit("shop.charge")
+        with guard.tearing_down(), pytest.raises(PermissionError):
+            sys.audit("shop.charge")
