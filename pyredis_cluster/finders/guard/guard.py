@@ -18,6 +18,7 @@ import queue
 import sys
 import threading
 from collections.abc import Collection, Iterator
+from concurrent.futures import Future
 from functools import cache
 from types import FrameType
 from typing import Any, Final
@@ -28,6 +29,7 @@ from pyredis_cluster.finders.guard.files import WRITING_METHODS, FileWatch
 from pyredis_cluster.finders.guard.handovers import HANDOVERS, HandoverWatch
 from pyredis_cluster.finders.guard.loops import LoopWatch
 from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.references import is_plain
 from pyredis_cluster.finders.guard.sql import DRIVER_METHODS, check_driver_call, is_driver, is_of_driver
 from pyredis_cluster.finders.guard.sqlalchemy_sql import SqlAlchemyWatch
 from pyredis_cluster.finders.guard.unseen import UnseenWatch
@@ -43,6 +45,8 @@ _WATCHED_NAMES: Final = (
     | {"send", "sendall", "handle", "start_new_thread"}
 )
 """The profile function sees every call, and so must dismiss all others quickly."""
+_FREQUENT_EVENTS: Final = frozenset({"builtins.id", "object.__getattr__", "sys._getframe"})
+"""Harmless audit events, several of which the profile function itself causes for each call."""
 _WATCHING: Final[list[Guard]] = []
 """The guards that get audit events. Python cannot remove an audit hook, so all of them share one."""
 
@@ -189,8 +193,8 @@ class Guard:
             self._unseen.calls(argument, frame)
         elif event == "call":
             self._enters(frame)
-        elif event == "return":
-            if frame.f_code.co_qualname == "ThreadPoolExecutor.submit":
+        elif event == "return" and not is_plain(argument):
+            if type(argument) is Future and frame.f_code.co_qualname == "ThreadPoolExecutor.submit":
                 self._handovers.submits(argument, frame.f_back)
             self._unseen.returns(argument, frame)
 
@@ -213,11 +217,12 @@ class Guard:
         """Check a function in Python that begins or is resumed."""
         if self._boundary.phase is not Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor):
             _stop_if_abandoned(frame)
-        if frame.f_code.co_name in _WATCHED_NAMES:
+        code = frame.f_code
+        if code.co_name in _WATCHED_NAMES:
             self._enters_watched(frame)
         if frame.f_globals.get("__name__") in self._handovers.worker_modules:
             self._handovers.enters_worker_module(frame)
-        self._unseen.enters(frame)
+        self._unseen.enters(frame, code)
 
     def _enters_watched(self, frame: FrameType) -> None:
         """Check whether a Python function belongs to a SQL driver, or hands work to the background."""
@@ -244,5 +249,8 @@ def _add_audit_hook() -> None:
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
+    # Without a profile function, any event is a chance to set one.
+    if event in _FREQUENT_EVENTS and sys.getprofile() is not None:
+        return
     for guard in _WATCHING:
         guard.on_audit_event(event, arguments)

@@ -11,7 +11,13 @@ from typing import Any, Final
 _DEPTH: Final = 3
 """How many attributes or items are followed from a name, as in `self.clients["mail"].send`."""
 _MOST_ITEMS: Final = 32
-_PLAIN: Final = frozenset(map(id, (type(None), bool, int, float, str, bytes, FunctionType)))
+_PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes, FunctionType})
+
+
+def is_plain(value: object) -> bool:
+    """Whether a value is of a simple type, which brings no compiled code with it."""
+    kind = type(value)
+    return type(kind) is type and kind in _PLAIN  # Another metaclass may have made its class unhashable.
 
 
 def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
@@ -24,7 +30,7 @@ def reachable_from(frame: FrameType, *, with_items: bool) -> Iterator[object]:
     level += [frame.f_globals.get(name, sys.modules.get(name)) for name in names]
     seen: dict[int, object] = {}
     for depth in range(_DEPTH + 1):
-        new = {id(value): value for value in level if id(type(value)) not in _PLAIN and id(value) not in seen}
+        new = {id(value): value for value in level if not is_plain(value) and id(value) not in seen}
         seen |= new
         yield from new.values()
         if depth == _DEPTH:

@@ -37,29 +37,35 @@ class UnseenWatch:
         self._harmless = harmless.PACKAGES | harmless.STANDARD_MODULES | _WATCHED_LOOPS | self._declared
         self._cleared: dict[int, CodeType] = {}
         """The functions of libraries that need no second look, by their ids."""
-        self._cleared_methods: set[tuple[int, str]] = set()
-        """The id of the class and the name of each harmless method of a built-in class."""
+        self._cleared_built_ins: dict[tuple[int, str], object] = {}
+        """The module or class of each harmless built-in function, by its id and the function's name."""
 
     def calls(self, function: Any, caller: FrameType) -> None:
         """Check the call of a built-in function or method."""
-        kind = type(function.__self__)
-        name = function.__name__
-        if (id(kind), name) in self._cleared_methods:
+        owner = function.__self__
+        kind = type(owner)
+        home = owner if kind is ModuleType or issubclass(kind, type) else kind
+        key = (id(home), function.__name__)
+        if key in self._cleared_built_ins:
             return
-        origin = origin_of_function(function)
-        if origin == "builtins" and kind is not ModuleType and kind.__module__ == "builtins":
-            if function.__self__ is not None and not issubclass(kind, type):
-                self._cleared_methods.add((id(kind), name))
-        elif origin in harmless.STANDARD_FUNCTIONS:
-            is_helper = kind is not ModuleType or name.startswith(("_path_", "_get", "_is", "_find"))
-            if not is_helper and name not in harmless.STANDARD_FUNCTIONS[origin]:
-                self._uses(origin, caller, f"{origin}.{name}")
-        else:
-            self._uses(origin, caller)
+        # Static methods and the functions of pybind11 have an owner that does not tell where they are from.
+        is_known_by_home = kind is ModuleType or (owner is not None and not function.__module__)
+        if self._check_built_in(function, caller) and is_known_by_home:
+            self._cleared_built_ins[key] = home
 
-    def enters(self, frame: FrameType) -> None:
+    def _check_built_in(self, function: Any, caller: FrameType) -> bool:
+        """Report the call of a built-in function, unless it is harmless. Returns whether it is."""
+        origin, name = origin_of_function(function), function.__name__
+        if origin not in harmless.STANDARD_FUNCTIONS:
+            return self._uses(origin, caller)
+        is_method = type(function.__self__) is not ModuleType
+        is_helper = is_method or name.startswith(("_path_", "_get", "_is", "_find"))
+        if is_helper or name in harmless.STANDARD_FUNCTIONS[origin]:
+            return True
+        return self._uses(origin, caller, f"{origin}.{name}")
+
+    def enters(self, frame: FrameType, code: CodeType) -> None:
         """Check a function in Python that begins or is resumed."""
-        code = frame.f_code
         if id(code) in self._cleared:
             return
         file = PROJECT.file_of(frame)
@@ -75,7 +81,7 @@ class UnseenWatch:
     def returns(self, value: object, frame: FrameType) -> None:
         """Check a value that a function returns to the project's code."""
         caller = frame.f_back
-        if value is not None and caller is not None and PROJECT.file_of(caller).is_users:
+        if caller is not None and PROJECT.file_of(caller).is_users:
             self._holds(value, caller)
 
     def audits(self, event: str, arguments: tuple[Any, ...]) -> None:
