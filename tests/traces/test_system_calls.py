@@ -47,7 +47,10 @@ def find_surplus(project, test):
         report = Path(scratch, "bugs.json")
         search = ("--redis-fault-kinds=concurrent_call", f"--redis-find-bugs-json={report}")
         runs = trace(project, scratch, test, *search)
-        assert json.loads(report.read_text())["points"], f"{test} is not searched"
+        results = json.loads(report.read_text())
+    assert results["points"], f"{test} is not searched"
+    if test.endswith(("::test_no_effect", "::test_tmp_path")):
+        assert results["findings"], f"{test} gets no extra calls, so the check proves nothing"
     assert plain.effects or "own_branch" not in test, f"strace does not show the effect of {test}"
     assert len(runs) > 1
     return sum((run.effects - plain.effects for run in runs), Counter())

@@ -10,12 +10,13 @@ BROKER = ("127.0.0.1", int(os.environ["BROKER_PORT"]))
 
 
 class Shop:
-    async def open(self):
+    async def open(self, *, with_link):
         self.store = redis.asyncio.from_url(os.environ["REDIS_URL"])
-        self.link = await asyncio.open_connection(*BROKER)
+        self.link = await asyncio.open_connection(*BROKER) if with_link else None
 
     async def close(self):
-        self.link[1].close()
+        if self.link:
+            self.link[1].close()
         await self.store.aclose()
 
     async def buy(self, on_sale, on_sold_out):

@@ -21,10 +21,11 @@ def run():
 
 
 @pytest.fixture
-def store(run):
+def store(run, request):
     shop.store.set("stock", 1)
     store = Shop()
-    run(store.open())
+    # On uvloop, an open connection alone would keep the search from making any extra call.
+    run(store.open(with_link="open_connection" in request.node.name))
     yield store
     run(store.close())
 

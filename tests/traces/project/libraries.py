@@ -1,4 +1,4 @@
-"""Ways to record an order with popular libraries. Most keep a file or a connection open."""
+"""Ways to record an order with popular libraries. Some keep a file open."""
 
 import contextlib
 import io
@@ -7,8 +7,8 @@ import os
 import duckdb
 import grpc
 import h5py
-import lmdb
 import numpy as np
+import polars
 import pyarrow as pa
 import pyarrow.parquet
 import pycurl
@@ -22,7 +22,7 @@ RECEIPTS = HOME / "receipts"
 
 warehouse = duckdb.connect(str(RECEIPTS / "orders.duckdb"))
 warehouse.execute("CREATE OR REPLACE TABLE orders (name TEXT)")
-environment = lmdb.open(str(RECEIPTS / "orders.lmdb"))
+frame = polars.DataFrame({"name": ["ann"]})
 archive = h5py.File(RECEIPTS / "orders.h5", "w")
 prices = np.arange(3)
 price_list = os.fdopen(os.open(RECEIPTS / "prices", os.O_WRONLY | os.O_CREAT), "wb", buffering=0)
@@ -33,19 +33,14 @@ transfer = pycurl.Curl()
 transfer.setopt(pycurl.URL, f"http://{BROKER}/")
 transfer.setopt(pycurl.PROXY, "")
 transfer.setopt(pycurl.WRITEDATA, io.BytesIO())
-stream = zmq.Context().socket(zmq.STREAM)
-stream.linger = 0
-stream.connect(f"tcp://{BROKER}")
-peer, _ = stream.recv_multipart()
 
 
 def with_duckdb():
     warehouse.execute("INSERT INTO orders VALUES ('ann')")
 
 
-def with_lmdb():
-    with environment.begin(write=True) as transaction:
-        transaction.put(b"order", b"ann")
+def with_polars():
+    frame.write_csv(str(RECEIPTS / "orders.csv"))
 
 
 def with_h5py():
@@ -82,5 +77,8 @@ def with_grpc():
 
 
 def with_zmq():
-    stream.send_multipart([peer, b"PING\r\n"])
-    stream.recv_multipart()
+    with zmq.Context() as context, context.socket(zmq.STREAM) as stream:
+        stream.connect(f"tcp://{BROKER}")
+        peer, _ = stream.recv_multipart()
+        stream.send_multipart([peer, b"PING\r\n"])
+        stream.recv_multipart()

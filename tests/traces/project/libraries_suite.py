@@ -22,3 +22,7 @@ def test_own_branch(name):
 @each_library
 def test_other_branch(name):
     shop.buy(Mock(), on_sold_out=getattr(libraries, name))
+
+
+def test_no_effect():
+    shop.buy(Mock())
