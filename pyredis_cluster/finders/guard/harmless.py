@@ -12,7 +12,7 @@ def _names(text: str) -> frozenset[str]:
 PACKAGES: Final = _names(
     """
     _argon2_cffi_bindings _time_machine _yaml aiohttp bcrypt charset_normalizer cryptography frozenlist
-    greenlet hiredis httptools libvalkey markupsafe msgpack msgspec multidict numpy orjson propcache pydantic
+    greenlet hiredis httptools libvalkey markupsafe msgpack msgspec multidict orjson propcache pydantic
     pydantic_core regex rpds simplejson sqlalchemy time_machine ujson websockets wrapt xxhash yaml yarl
     """
 )
