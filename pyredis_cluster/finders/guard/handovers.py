@@ -101,7 +101,7 @@ class HandoverWatch:
     def logs(self, handler: object) -> None:
         """Report a record for a log handler that may keep it, and send it after the test."""
         names = [f"{kind.__module__}.{kind.__qualname__}" for kind in type(handler).__mro__]
-        if harmless.LOG_HANDLERS.isdisjoint(names):
+        if harmless.LOG_HANDLERS.isdisjoint(names) and not _discards_records(handler):
             reason = f"their tests log to a {type(handler).__name__}, which may send its records elsewhere"
             self._boundary.cross(Obstacle(reason, "Remove that log handler in the tests."))
 
@@ -115,6 +115,12 @@ class HandoverWatch:
                 return
         if not all(future.done() for future in self._futures):
             self._boundary.cross(BACKGROUND)
+
+
+def _discards_records(handler: object) -> bool:
+    """Whether a log handler's `emit` has an empty body, as in a project's own NullHandler."""
+    code = getattr(getattr(handler, "emit", None), "__code__", None)
+    return code is not None and not code.co_names and not code.co_freevars
 
 
 def _responsible_line(caller: FrameType | None) -> str | None:

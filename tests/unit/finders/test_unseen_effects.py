@@ -54,6 +54,14 @@ def test_a_queue_that_is_older_than_the_test_is_an_effect():
     assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
 
 
+def test_a_log_handler_that_does_nothing_is_no_effect():
+    class Silent(logging.Handler):
+        def emit(self, record):
+            pass
+
+    assert rehearse(lambda: Silent().handle(logging.makeLogRecord({}))) == ""
+
+
 def test_computing_is_no_effect():
     assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
 
