@@ -36,10 +36,26 @@ def origin_of_function(function: Any) -> str:
     owner = function.__self__
     kind = type(owner)
     if kind is ModuleType:
-        return str(owner.__name__)
+        return _name_of_module(owner)
     if function.__module__:
         return str(function.__module__)
     return _origin_of_method(owner if issubclass(kind, type) else kind, function.__name__)
+
+
+@lru_cache(maxsize=1024)
+def _name_of_module(module: ModuleType) -> str:
+    """The name of a module, or of the extension that contains it. PyO3 gives submodules bare names."""
+    if sys.modules.get(module.__name__) is not module:
+        for name, extension in list(sys.modules.items()):
+            if _is_extension(extension) and _contains(extension, module):
+                return name
+    return module.__name__
+
+
+def _contains(outer: ModuleType, module: ModuleType) -> bool:
+    """Whether `module` is a submodule of `outer` that cannot be imported by its own name."""
+    inner = [each for each in vars(outer).values() if type(each) is ModuleType and each.__spec__ is None]
+    return module in inner or any(member is module for each in inner for member in vars(each).values())
 
 
 def _origins_of_view(view: memoryview) -> tuple[str, ...]:

@@ -25,6 +25,8 @@ from pyredis_cluster.finders.senders import frames_from
 
 _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 """`loops.py` watches the effects of these modules."""
+_CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
+"""Python runs the finalizers and import hooks of any library, although the call does not use it."""
 _MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_interleavings."
 
 
@@ -106,7 +108,9 @@ class UnseenWatch:
         if package in libraries or package in self._harmless:
             return True
         is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor)
-        if is_in_extra_call and not any(outer.f_code.co_name == "__del__" for outer in frames_from(frame)):
+        if is_in_extra_call and not any(
+            outer.f_code.co_name in _CALLED_BY_PYTHON for outer in frames_from(frame)
+        ):
             self._boundary.cross(
                 Obstacle(
                     f"an extra call would enter {package}, which their tests do not use",

@@ -66,6 +66,13 @@ def test_computing_is_no_effect():
     assert rehearse(lambda: json.dumps([os.getcwd(), os.stat(".").st_size])) == ""
 
 
+def test_the_submodules_of_a_harmless_extension_are_no_effect():
+    fernet = pytest.importorskip("cryptography.fernet")
+    cipher = fernet.Fernet(fernet.Fernet.generate_key())
+    cipher.encrypt(b"imports its modules")
+    assert rehearse(lambda: cipher.decrypt(cipher.encrypt(b"secret"))) == ""
+
+
 def test_a_declared_package_is_no_effect():
     assert rehearse(hash_with_extension, ["crcmod"]) == ""
 
