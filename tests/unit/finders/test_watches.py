@@ -1,0 +1,239 @@
+"""Each watch of the guard by itself, without a profile function."""
+
+import asyncio
+import ctypes
+import functools
+import logging
+import logging.handlers
+import mmap
+import os
+import queue
+import socket
+import sys
+import threading
+from concurrent.futures import Future
+from types import SimpleNamespace
+
+import hiredis
+import pytest
+
+from pyredis_cluster.finders.guard.boundary import Boundary, Phase, Refused
+from pyredis_cluster.finders.guard.handovers import HandoverWatch
+from pyredis_cluster.finders.guard.loops import LoopWatch
+from pyredis_cluster.finders.guard.network import NetworkWatch
+from pyredis_cluster.finders.guard.origins import origins_of
+from pyredis_cluster.finders.guard.references import reachable_from
+from pyredis_cluster.finders.guard.unseen import UnseenWatch
+
+ELSEWHERE = ("127.0.0.1", 9)
+"""The guard refuses this address before anything is sent to it."""
+
+
+@pytest.fixture
+def effects():
+    return []
+
+
+@pytest.fixture
+def boundary(effects):
+    boundary = Boundary(lambda effect: effects.append(effect.reason), None)
+    boundary.phase = Phase.TEST
+    return boundary
+
+
+class Reader(hiredis.Reader):
+    def read(self):
+        return self.gets()
+
+
+@pytest.mark.parametrize(
+    ("value", "packages"),
+    [
+        (os.getpid, {os.name}),
+        (functools.partial(os.getpid), {os.name}),
+        ({}.get, {"builtins"}),
+        (Reader, {"hiredis"}),
+        (Reader(), {"hiredis"}),
+        (Reader().gets, {"hiredis"}),
+        (Reader().read, set()),
+        (memoryview(b"text"), set()),
+        (ValueError(), set()),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_a_value_names_the_compiled_code_behind_it(value, packages):
+    assert {origin.partition(".")[0] for origin in origins_of(value)} == packages
+
+
+def test_a_view_has_the_origin_of_its_memory_until_it_is_released():
+    with mmap.mmap(-1, 1) as memory:
+        with memoryview(memory) as view:
+            assert origins_of(view) == ("mmap",)
+        assert origins_of(view) == ()
+
+
+def test_a_submodule_of_pyo3_has_the_origin_of_its_extension():
+    openssl = pytest.importorskip("cryptography.hazmat.bindings._rust").openssl
+    assert origins_of(openssl.hashes.hash_supported) == ("cryptography.hazmat.bindings._rust",)
+
+
+@pytest.mark.parametrize("with_items", [False, True])
+def test_a_function_reaches_the_attributes_that_it_names(with_items):
+    slot, stored, unnamed, item, element = (object() for _ in range(5))
+
+    class Holder:
+        __slots__ = ("in_slot", "unset")
+        static = staticmethod(os.getpid)
+
+    def function(holder, namespace, table, row):
+        if holder is None:
+            return holder.in_slot, holder.unset, holder.static, namespace.stored
+        return list(reachable_from(sys._getframe(), with_items=with_items))
+
+    holder = Holder()
+    holder.in_slot = slot
+    reached = function(holder, SimpleNamespace(stored=stored, unnamed=unnamed), {"key": item}, [element])
+    found = [
+        any(each is value for each in reached) for value in (slot, stored, os.getpid, unnamed, item, element)
+    ]
+    assert found == [True, True, True, False, with_items, with_items]
+
+
+def test_only_unlisted_built_in_functions_are_effects(boundary, effects):
+    watch = UnseenWatch(boundary, ())
+    for function in 2 * (len, "".join, dict.fromkeys, os.getpid, Reader().gets):
+        watch.calls(function, sys._getframe())
+    assert effects == []
+    for _ in range(2):
+        watch.calls(os.abort, sys._getframe())
+    assert effects == 2 * [f"their tests use {os.name}.abort, whose compiled code cannot be watched"]
+
+
+def test_a_function_that_holds_or_gets_compiled_code_is_an_effect(boundary, effects):
+    watch = UnseenWatch(boundary, ())
+
+    def enter(value):
+        frame = sys._getframe()
+        watch.enters(frame, frame.f_code)
+
+    def give(value):
+        watch.returns(value, sys._getframe())
+
+    for use in (enter, give):
+        use(os.getpid)
+        assert effects == []
+        use(ctypes.c_int())
+        assert any("ctypes" in effect for effect in effects)
+        effects.clear()
+
+
+@pytest.mark.parametrize(
+    ("event", "arguments", "reason"),
+    [
+        ("compile", (), ""),
+        ("declared.charge", (), ""),
+        ("shop.charge", (), "shop.charge"),
+        ("import", ("shop", None), ""),
+        ("import", ("zlib", "zlib.so"), ""),
+        ("import", ("shop", "shop.so"), "their tests use shop"),
+    ],
+)
+def test_unknown_audit_events_and_new_extensions_are_effects(boundary, effects, event, arguments, reason):
+    UnseenWatch(boundary, ["declared"]).audits(event, arguments)
+    assert [reason in effect for effect in effects] == ([True] if reason else [])
+
+
+def test_an_extra_call_hands_work_over_only_where_the_rehearsal_did(boundary, effects):
+    watch = HandoverWatch(boundary)
+
+    def hand_over():
+        watch.check(sys._getframe())
+
+    hand_over()
+    boundary.phase = Phase.EXTRA_CALLS
+    hand_over()
+    assert effects == []
+    with pytest.raises(Refused, match="background"):
+        watch.check(sys._getframe())
+
+
+def test_an_old_queue_and_a_buffering_log_handler_outlive_the_test(boundary, effects):
+    jobs = queue.Queue()
+    watch = HandoverWatch(boundary)
+    watch.note_receivers()
+    watch.check(sys._getframe(), queue.Queue())
+    watch.logs(logging.NullHandler())
+    assert effects == []
+    watch.check(sys._getframe(), jobs)
+    watch.logs(logging.handlers.BufferingHandler(1))
+    assert ["outlives the test" in effects[0], "BufferingHandler" in effects[1]] == [True, True]
+
+
+def test_a_thread_or_job_that_has_not_ended_is_an_effect(boundary, effects):
+    release, job = threading.Event(), Future()
+    thread = threading.Thread(target=release.wait)
+    watch = HandoverWatch(boundary)
+    watch.check(sys._getframe(), thread)
+    watch.submits(job, sys._getframe())
+    thread.start()
+    try:
+        watch.check_leftovers()
+    finally:
+        release.set()
+        thread.join()
+    watch.check_leftovers()
+    job.set_result(None)
+    watch.check_leftovers()
+    assert len(effects) == 2
+
+
+def test_the_rest_of_a_run_may_only_repeat_the_effects_of_the_rehearsal(boundary):
+    watch = UnseenWatch(boundary, ())
+
+    def charge():
+        watch.audits("shop.charge", ())
+
+    charge()
+    for boundary.phase, error in ((Phase.REST, Refused), (Phase.LAST_TEARDOWN, PermissionError)):
+        charge()
+        with pytest.raises(error):
+            watch.audits("shop.charge", ())
+
+
+@pytest.fixture
+def loops(boundary):
+    return LoopWatch(boundary, NetworkWatch(boundary), HandoverWatch(boundary))
+
+
+@pytest.fixture
+def loop():
+    loop = pytest.importorskip("uvloop").new_event_loop()
+    yield loop
+    loop.close()
+
+
+@pytest.mark.parametrize(
+    ("use", "reason"),
+    [
+        (lambda loop: loop.create_connection(asyncio.Protocol, *ELSEWHERE), "127.0.0.1:9"),
+        (lambda loop: loop.create_unix_connection(asyncio.Protocol, "/no/service"), "/no/service"),
+        (lambda loop: loop.create_datagram_endpoint(asyncio.DatagramProtocol), "datagrams"),
+        (lambda loop: loop.subprocess_exec(asyncio.SubprocessProtocol, "true"), "processes"),
+        (lambda loop: loop.sock_sendall(object(), b"mail"), "processes"),
+        (lambda loop: loop.call_later(1, print), "background"),
+    ],
+)
+def test_an_extra_call_cannot_get_out_through_uvloop(boundary, loops, loop, use, reason):
+    boundary.phase = Phase.EXTRA_CALLS
+    with loops.installed(), pytest.raises(Refused, match=reason):
+        use(loop)
+
+
+def test_uvloop_may_use_a_connection_within_the_process(boundary, effects, loops, loop):
+    with socket.create_server(("127.0.0.1", 0)) as server, loops.installed():
+        link = socket.create_connection(server.getsockname())
+        transport, _ = loop.run_until_complete(loop.create_connection(asyncio.Protocol, sock=link))
+        obstacle = loops.unwatched_transport()
+        transport.close()
+        loop.run_until_complete(asyncio.sleep(0))
+    assert (obstacle, effects) == (None, [])
