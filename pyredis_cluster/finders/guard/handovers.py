@@ -39,7 +39,7 @@ _OUTLIVING: Final = Obstacle(
     "their calls hand work to a thread or queue that outlives the test",
     "Replace it with a mock, or let a fixture start and stop it for each test.",
 )
-_POOLS: Final = ("concurrent.futures", "anyio", "asgiref", "trio", "urllib3")
+_POOLS: Final = ("concurrent.futures", "anyio", "asgiref", "trio", "urllib3", "kombu.resource")
 """Their threads and queues stay, but are idle between the jobs that they get."""
 _THREAD_END_S: Final = 0.2
 
