@@ -20,13 +20,11 @@ from pyredis_cluster.server.storage.import_log import ImportLog
 from pyredis_cluster.server.storage.key_files import DumpedKey, decode_keys, dump_slots, encode_keys
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.data.undo_log import Location
     from pyredis_cluster.deployment.node import LocalNode, Member
     from pyredis_cluster.server.server import Server
 
 _SET_ASIDE: Final = "moved-keys.aof"
-
-Location = tuple[int, bytes]
-"""The number of a database, and a key."""
 
 
 def protect_moved_keys(server: Server) -> None:
