@@ -108,6 +108,8 @@ PRIVATE_NAMES: Final = (
     PrivateName(Part.RACES, "werkzeug.local", "LocalProxy._get_current_object"),
     PrivateName(Part.RACES, "werkzeug.test", "Client._cookies", since=(2, 3)),
     # finders/guard/ watches the effects of extra calls.
+    PrivateName(Part.RACES, "uvloop.loop", "UVBaseTransport"),
+    PrivateName(Part.RACES, "uvloop.loop", "UVProcessTransport"),
     PrivateName(Part.RACES, "django.db.backends.utils", "CursorWrapper._execute_with_wrappers"),
     PrivateName(Part.RACES, "sqlalchemy.engine", "Connection._is_autocommit_isolation", since=(2, 0)),
 )

@@ -41,6 +41,6 @@ if PACKAGE in ("contextlib", "threading"):  # Python may have imported them at i
     sys.modules.pop(PACKAGE, None)
 importlib.import_module(MODULE)
 pytest = importlib.import_module("pytest")
-if PACKAGE == "sys":
-    delattr(sys, NAME)
+if PACKAGE in ("sys", "uvloop"):  # They are compiled.
+    delattr(sys.modules[MODULE], NAME)
 sys.exit(pytest.main(ARGUMENTS))

@@ -14,6 +14,8 @@ import pytest
 from pyredis_cluster.finders.guard.boundary import Boundary, Refused
 from pyredis_cluster.finders.guard.guard import Guard
 
+pytest_plugins = "pytester"
+
 library = SimpleNamespace(version=ctypes.pythonapi.Py_IsInitialized)
 
 
@@ -87,3 +89,28 @@ def test_the_rest_of_the_run_is_guarded():
                 sys.audit("shop.charge")
         with guard.tearing_down(), pytest.raises(PermissionError):
             sys.audit("shop.charge")
+
+
+SIGN_UP = """
+import click
+
+def sign_up(r):
+    if r.exists("ann"):
+        return click.unstyle("taken")
+    r.set("ann", 1)
+    return "welcome"
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "rules", "reasons"),
+    [
+        ([], [], ["an extra call would enter click, which their tests do not use"]),
+        (["--redis-harmless-packages=click"], ["race_condition"], []),
+    ],
+)
+def test_an_extra_call_may_enter_a_new_library_only_if_it_is_declared(search, options, rules, reasons):
+    suite = "def test_it(plain): app.sign_up(plain)"
+    report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)
+    assert (report["rules"], [each["reason"] for each in report["unchecked"]]) == (rules, reasons)
