@@ -17,6 +17,7 @@ from pyredis_cluster.finders.guard import harmless
 from pyredis_cluster.finders.guard.boundary import Boundary, Phase, is_called_by, is_work_of_runner
 from pyredis_cluster.finders.guard.origins import origin_of_function, origins_of
 from pyredis_cluster.finders.guard.references import reachable_from
+from pyredis_cluster.finders.guard.sql import is_driver
 from pyredis_cluster.finders.inject.stage import Actor
 from pyredis_cluster.finders.points import Obstacle
 from pyredis_cluster.finders.project import PROJECT, Role, package_of
@@ -27,6 +28,7 @@ _WATCHED_LOOPS: Final = frozenset({"uvloop", "_overlapped"})
 """`loops.py` watches the effects of these modules."""
 _CALLED_BY_PYTHON: Final = ("__del__", "find_spec")
 """Python runs the finalizers and import hooks of any library, although the call does not use it."""
+_ORMS: Final = ("django.db", "sqlalchemy")
 _MOCK_IT: Final = "Replace it with a mock in the test, or check them with try_interleavings."
 
 
@@ -108,9 +110,7 @@ class UnseenWatch:
         if package in libraries or package in self._harmless:
             return True
         is_in_extra_call = self._boundary.phase is Phase.EXTRA_CALLS and isinstance(GATE.get(), Actor)
-        if is_in_extra_call and not any(
-            outer.f_code.co_name in _CALLED_BY_PYTHON for outer in frames_from(frame)
-        ):
+        if is_in_extra_call and not _is_called_by_python(frame) and not _is_needed_by_orm(package):
             self._boundary.cross(
                 Obstacle(
                     f"an extra call would enter {package}, which their tests do not use",
@@ -137,7 +137,7 @@ class UnseenWatch:
         if package in self._harmless or origin == "os":  # `os` only has the classes of results.
             return True
         # An ORM shows the statements that it gives to its driver.
-        if not is_called_by("django.db", "sqlalchemy"):
+        if not is_called_by(*_ORMS):
             self._report(
                 package, frame, f"their tests use {name or package}, whose compiled code cannot be watched"
             )
@@ -148,6 +148,15 @@ class UnseenWatch:
             return
         advice = _MOCK_IT if _is_standard(package) else f"{_MOCK_IT} {_declare_it(package)}"
         self._boundary.cross(Obstacle(reason, advice))
+
+
+def _is_called_by_python(frame: FrameType) -> bool:
+    return any(outer.f_code.co_name in _CALLED_BY_PYTHON for outer in frames_from(frame))
+
+
+def _is_needed_by_orm(package: str) -> bool:
+    """Whether an ORM uses a package for its connections: the thread of an extra call may need a new one."""
+    return (is_driver(package) or package == "asgiref") and is_called_by(*_ORMS)
 
 
 def _is_standard(module: str) -> bool:
