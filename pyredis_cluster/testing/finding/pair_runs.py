@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from types import TracebackType
@@ -85,7 +86,7 @@ class PairRuns:
         with guard.installed():
             pair = self._search(item, spec, guard)
         if refusals:  # A call that was ended by force proves nothing.
-            return Run(injection=Injection(spec.point, obstacle=refusals[0]))
+            return Run(injection=Injection(spec.point, obstacle=_as_refusal(refusals[0])))
         was_searched = pair.obstacle is None or bool(pair.overlaps)
         later_call = spec.calls[0]
         hit = later_call.requests[0] if was_searched else None
@@ -129,6 +130,11 @@ class PairRuns:
         if pair.own_error is not None:
             raise pair.own_error
         return pair
+
+
+def _as_refusal(effect: Obstacle) -> Obstacle:
+    """Reword an effect that only an extra call was about to have. The user would not find it in the test."""
+    return effect._replace(reason=re.sub("^their tests ", "an extra call would ", effect.reason))
 
 
 def _guarded_run(spec: RunSpec, watch: Watch, guard: Guard) -> ActiveRun:

@@ -114,3 +114,13 @@ def test_an_extra_call_may_enter_a_new_library_only_if_it_is_declared(search, op
     suite = "def test_it(plain): app.sign_up(plain)"
     report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)
     assert (report["rules"], [each["reason"] for each in report["unchecked"]]) == (rules, reasons)
+
+
+@pytest.mark.slow
+def test_an_effect_of_an_extra_call_is_not_blamed_on_the_test(search, pytester):
+    app = SIGN_UP.replace('click.unstyle("taken")', 'open("taken.txt", "w").close()')
+    report = search("def test_it(plain): app.sign_up(plain)", "--redis-fault-kinds=concurrent_call", app=app)
+    assert [each["reason"] for each in report["unchecked"]] == [
+        "an extra call would change files that are not temporary, such as taken.txt"
+    ]
+    assert not (pytester.path / "taken.txt").exists()
