@@ -124,10 +124,12 @@ def _findings_text(findings: Findings) -> str:
 
 
 def _points_text(results: Results, style: Style) -> str:
-    """How many points were tried, and the main reasons for leaving out others."""
+    """How many points were tried or not reached, and the main reasons for leaving out others."""
     text = f"{results.tried} of {counted(results.points, 'point')} tried"
     if not style.for_run:
         text += f" in {counted(results.tests, 'test')}"
+    if results.not_reached:
+        text += f"; {results.not_reached.total()} not reached"
     if not results.left_out:
         return text
     shown = results.left_out.most_common(None if style.is_verbose else _MOST_LEFT_OUT)

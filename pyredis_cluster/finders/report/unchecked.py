@@ -72,13 +72,11 @@ def full_listing(results: Results) -> Iterator[str]:
     """Yield each reason with its advice, and a line for each function or pair."""
     for reason, count in results.not_reached.items():
         yield _not_reached_line(reason, count)
-    unexplained = set(Functions.of(results).not_checked)
     for gap in _gaps_in(results):
-        unexplained -= gap.names
         yield f"Not checked with {', '.join(sorted(gap.kinds))} ({gap.reason}):"
         yield from (f"  {name}" for name in sorted(gap.names))
         yield f"  {gap.advice}"
-    if unexplained:
+    if unexplained := _unexplained_functions(results):
         yield "Other functions in which no fault was tried:"
         yield from (f"  {name}" for name in sorted(unexplained))
 
@@ -87,7 +85,8 @@ def short_listing(results: Results) -> Iterator[str]:
     """Yield one line for each of the main reasons why points were not reached or functions not checked."""
     gaps = _varied_first(_gaps_in(results))
     yield from _short_not_reached_lines(results, except_for={gap.reason for gap in gaps})
-    if not gaps:
+    unexplained = _unexplained_functions(results)
+    if not (gaps or unexplained):
         return
     yield "Not checked (-v lists all functions, and what you can do):"
     # Only variants of a reason are cut, so that a rare reason is never hidden.
@@ -96,6 +95,13 @@ def short_listing(results: Results) -> Iterator[str]:
         yield f"  {_shortened(gap.reason)}: {_kinds_text(gap.kinds)} in {_names_text(gap.names)}"
     if len(gaps) > shown:
         yield f"  and {counted(len(gaps) - shown, 'similar reason')}"
+    if unexplained:
+        yield f"  no fault was tried in {_names_text(unexplained)}"
+
+
+def _unexplained_functions(results: Results) -> set[str]:
+    """The unchecked functions that no reason names, for example because no chosen fault applies to them."""
+    return set(Functions.of(results).not_checked) - {missed.function for missed in results.unchecked}
 
 
 def _short_not_reached_lines(results: Results, *, except_for: set[str]) -> Iterator[str]:

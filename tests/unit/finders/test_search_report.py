@@ -86,12 +86,24 @@ def lines_of(results, *, is_verbose=False):
 
 def test_a_pair_is_not_a_function(results):
     results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
-    assert lines_of(results)[-2:] == [
+    assert lines_of(results)[-3:] == [
         "  they hang: concurrent_call in a.py::f with a.py::view",
+        "  no fault was tried in a.py::h",
         "0 errors and 0 warnings. 2 of 3 points tried in 1 test."
         " 2 of 3 functions checked, 1 of them only partly. Finished in time.",
     ]
     assert "  a.py::h" in lines_of(results, is_verbose=True)
+
+
+def test_the_last_line_accounts_for_all_points(results):
+    results.not_reached["they hang"] = 1
+    assert "2 of 3 points tried in 1 test; 1 not reached." in lines_of(results)[-1]
+
+
+def test_an_unchecked_function_is_named_even_without_a_reason(results):
+    assert lines_of(results)[-2] == "  no fault was tried in a.py::h"
+    results.skip(["a.py::h"], "restart", OUT_OF_TIME)
+    assert lines_of(results)[-2] == "  beyond the time limit: restart in a.py::h"
 
 
 def test_the_time_can_run_out_before_the_points_are_known(results):
