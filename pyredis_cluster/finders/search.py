@@ -34,7 +34,7 @@ from pyredis_cluster.finders.points import Obstacle, Point
 from pyredis_cluster.finders.record.runs import Injection, Run
 from pyredis_cluster.finders.report.matched_runs import Describer
 from pyredis_cluster.finders.report.results import MatchedRun, Results
-from pyredis_cluster.finders.report.survey import survey
+from pyredis_cluster.finders.report.survey import missing_packages, survey
 from pyredis_cluster.finders.report.texts import quoted
 from pyredis_cluster.finders.time_share import TimeShare
 from pyredis_cluster.server import errors as node_errors
@@ -112,6 +112,7 @@ class Search(Engine[MatchedRun]):
         self._settled: set[object] = set()
         """The `variant_of` each step whose verdict another test would not change."""
         self._follow_ups: dict[object, Run] = {}
+        self.results.missing_packages = missing_packages(request.harmless_packages)
         ignore_comments = survey(tests, request.caches, self.results)
         self._describer = Describer(
             request.baseline, ignore_comments, fails_on_warnings=bool(request.strict_option)

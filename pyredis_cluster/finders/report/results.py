@@ -125,6 +125,8 @@ class Results(Tally):
     used_comments: set[tuple[str, str]] = field(default_factory=set)
     cache_patterns: set[str] = field(default_factory=set)
     used_cache_patterns: set[str] = field(default_factory=set)
+    missing_packages: set[str] = field(default_factory=set)
+    """The packages that the user has declared harmless, but that cannot be imported."""
 
     def interrupt(self) -> None:
         """Count the remaining points as left out because of Ctrl-C or another signal."""

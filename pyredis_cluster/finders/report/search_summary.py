@@ -85,8 +85,10 @@ def _dismissed_note(findings: Findings, style: Style) -> str:
 
 
 def ineffective_declarations(results: Results) -> list[str]:
-    """A message for each ignore comment and cache pattern that is wrong or was not used."""
+    """A message for each ignore comment, package name and cache pattern that is wrong or was not used."""
     messages = sorted(results.wrong_comments)
+    for name in sorted(results.missing_packages):
+        messages.append(f"The harmless package `{name}` was not found. Use the name by which it is imported.")
     if not results.chosen:  # The replay of one point says nothing about the rest of the suite.
         return messages
     for pattern in sorted(results.cache_patterns - results.used_cache_patterns):

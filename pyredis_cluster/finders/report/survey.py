@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import importlib.util
+import sys
+from collections.abc import Iterable, Sequence
 
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.plan.order import application_requests
@@ -28,3 +30,8 @@ def survey(tests: Sequence[Test], caches: Caches, results: Results) -> IgnoreCom
     comments = IgnoreComments(results)
     comments.read_files_of(lines)
     return comments
+
+
+def missing_packages(names: Iterable[str]) -> set[str]:
+    """The names of top-level packages that cannot be found. None of them is imported."""
+    return {name for name in names if name not in sys.modules and importlib.util.find_spec(name) is None}

@@ -124,3 +124,13 @@ def test_an_effect_of_an_extra_call_is_not_blamed_on_the_test(search, pytester):
         "an extra call would change files that are not temporary, such as taken.txt"
     ]
     assert not (pytester.path / "taken.txt").exists()
+
+
+@pytest.mark.slow
+def test_a_declared_package_that_does_not_exist_is_named(search):
+    options = [f"--redis-harmless-packages={name}" for name in ("click", "clikc", "this")]
+    suite = "def test_it(plain): app.sign_up(plain)"
+    report = search(suite, "--redis-fault-kinds=concurrent_call", *options, app=SIGN_UP)
+    assert report["without_effect"] == [
+        "The harmless package `clikc` was not found. Use the name by which it is imported."
+    ]
