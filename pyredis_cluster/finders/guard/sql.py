@@ -24,7 +24,8 @@ NOT_ROLLED_BACK: Final = Obstacle(
     "Let all threads use one connection that the test rolls back, or check them with try_interleavings.",
 )
 _UNSEEN: Final = Obstacle(
-    "their tests use a SQL driver without Django or SQLAlchemy", "Check them with try_interleavings."
+    "their tests use a SQL driver without Django or SQLAlchemy",
+    "Let the test use SQLite in memory or in tmp_path, or check them with try_interleavings.",
 )
 _FIRST_WORD: Final = re.compile(r"(?:[\s(]|/\*.*?\*/|--[^\n]*\n)*+(\w*)", re.DOTALL)
 _SECOND_STATEMENT: Final = re.compile(r";\s*\w")
