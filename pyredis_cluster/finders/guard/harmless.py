@@ -13,7 +13,7 @@ PACKAGES: Final = _names(
     """
     _argon2_cffi_bindings _time_machine _yaml aiohttp bcrypt charset_normalizer cryptography frozenlist
     greenlet hiredis httptools libvalkey markupsafe msgpack msgspec multidict orjson propcache pydantic
-    pydantic_core regex rpds simplejson sqlalchemy time_machine ujson websockets wrapt xxhash yaml yarl
+    pydantic_core regex rpds simplejson sqlalchemy time_machine ujson websockets wrapt xxhash yaml yarl zope
     """
 )
 """The packages whose compiled code only computes. Their Python code is watched like any other."""

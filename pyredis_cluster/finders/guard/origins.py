@@ -113,6 +113,14 @@ def _compiled_module_of(key: _ById) -> str:
     is_unnamed = name == "builtins" and kind.__flags__ & (_IS_HEAP_TYPE | _IS_IMMUTABLE_TYPE) == _IS_HEAP_TYPE
     if is_unnamed or not name:  # as with PyO3
         return _extension_with(kind)
+    return name if name in sys.modules else _full_name(name, kind)
+
+
+def _full_name(name: str, kind: type) -> str:
+    """The import name of the extension that exports a class. Some classes leave its package out."""
+    for full_name, module in list(sys.modules.items()):
+        if full_name.endswith(f".{name}") and _exports(module, kind):
+            return full_name
     return name
 
 
@@ -137,6 +145,10 @@ def _is_extension(module: object) -> bool:
 def _extension_with(kind: type) -> str:
     """The name of the extension that exports a class, or else the name of the class."""
     for name, module in list(sys.modules.items()):
-        if _is_extension(module) and vars(module).get(kind.__name__) is kind:
+        if _exports(module, kind):
             return name
     return kind.__name__
+
+
+def _exports(module: object, kind: type) -> bool:
+    return _is_extension(module) and vars(module).get(kind.__name__) is kind

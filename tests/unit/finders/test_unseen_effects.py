@@ -75,6 +75,11 @@ def test_the_submodules_of_a_harmless_extension_are_no_effect():
     assert rehearse(lambda: cipher.decrypt(cipher.encrypt(b"secret"))) == ""
 
 
+def test_a_compiled_class_that_omits_its_package_belongs_to_that_package():
+    zope = pytest.importorskip("zope.interface")
+    assert rehearse(lambda: zope.Interface.providedBy(zope.providedBy(library))) == ""
+
+
 def test_a_declared_package_is_no_effect():
     assert rehearse(hash_with_extension, ["crcmod"]) == ""
 
