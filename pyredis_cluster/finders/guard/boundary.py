@@ -144,6 +144,14 @@ def _users_line() -> str:
     return ""
 
 
+def calling_package() -> str:
+    """The innermost running package of the project or of a library that it uses."""
+    for frame in frames_from(sys._getframe(1)):
+        if PROJECT.role_of(frame) is not Role.MACHINERY:
+            return package_of(frame)
+    return "the standard library"
+
+
 def is_work_of_runner(frame: FrameType) -> bool:
     """Whether pytest or we have led to this frame, with only the standard library in between."""
     for outer in frames_from(frame):

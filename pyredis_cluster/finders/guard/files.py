@@ -14,7 +14,13 @@ from pathlib import PurePath
 from typing import Any, Final
 from unittest.mock import patch
 
-from pyredis_cluster.finders.guard.boundary import MOCK_IT, Boundary, is_called_by, is_work_of_runner
+from pyredis_cluster.finders.guard.boundary import (
+    MOCK_IT,
+    Boundary,
+    calling_package,
+    is_called_by,
+    is_work_of_runner,
+)
 from pyredis_cluster.finders.guard.sql import is_temporary_sqlite
 from pyredis_cluster.finders.points import Obstacle
 
@@ -88,7 +94,8 @@ class FileWatch:
         """Report a call of `os.write`, unless our servers or `tempfile` make it."""
         # The arguments of `os.write` cannot be seen, so its file may be any.
         if not is_called_by("pyredis_cluster.server", "tempfile"):
-            self._boundary.cross(Obstacle("their tests write to a descriptor with os.write", MOCK_IT))
+            reason = f"their tests write to a descriptor with os.write, in {calling_package()}"
+            self._boundary.cross(Obstacle(reason, MOCK_IT))
 
     def _opens(self, path: Any, mode: object, flags: int) -> None:
         """Check a file that is opened for writing."""

@@ -51,6 +51,12 @@ def test_an_unseen_effect_is_named(function, reason):
     assert reason in rehearse(function)
 
 
+def test_a_write_to_a_descriptor_names_the_package_that_makes_it():
+    with open(os.devnull, "wb") as file:
+        reason = rehearse(lambda: os.write(file.fileno(), b"x"))
+    assert reason.endswith(f"os.write, in {__name__.partition('.')[0]}")
+
+
 def test_a_queue_that_is_older_than_the_test_is_an_effect():
     jobs = queue.Queue()
     assert "outlives the test" in rehearse(lambda: jobs.put("mail"))
