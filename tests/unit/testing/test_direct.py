@@ -17,7 +17,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from pyredis_cluster import Cluster, Server
+from pyredis_cluster import Server
 from pyredis_cluster.server.clients.connection import ClientConnection
 from pyredis_cluster.testing.clients.direct import connect_directly
 from pyredis_cluster.testing.loop_thread import LoopThread
@@ -255,39 +255,6 @@ def test_tls_clients_use_tcp():
     with Server(tls=True) as server, server.client(single_connection_client=True) as client:
         assert client.ping()
         assert client.connection._sock.family == socket.AF_INET
-
-
-def commands_asked(cluster):
-    stats = (node.run("INFO", "commandstats") for node in cluster.nodes)
-    return sum(b"cmdstat_command:" in each for each in stats)
-
-
-def test_cluster_clients_share_the_table_of_commands(redis_cluster, threads):
-    redis_cluster.client().close()
-    redis_cluster.reset()
-    with redis_cluster.client() as client:
-        assert client.mset_nonatomic({"a": 1, "b": 2})
-        assert client.zunion(["{a}1", "{a}2"]) == []  # Only the table says where these keys are.
-    assert commands_asked(redis_cluster) == 0
-    assert threading.get_ident() in threads
-
-
-async def test_asynchronous_cluster_clients_share_the_table_of_commands(async_redis_cluster, threads):
-    async with async_redis_cluster.client():
-        await async_redis_cluster.reset()
-    async with async_redis_cluster.client() as client:
-        assert await client.zunion(["{a}1", "{a}2"]) == []
-    assert commands_asked(async_redis_cluster) == 0
-    assert threading.get_ident() in threads
-
-
-def test_a_user_who_may_not_ask_for_the_commands_is_refused_as_in_production():
-    with Cluster(replicas_per_primary=0) as cluster:
-        cluster.client().close()
-        for node in cluster.nodes:
-            node.run("ACL", "SETUSER", "default", "-command")
-        with pytest.raises(redis.exceptions.NoPermissionError):
-            cluster.client()
 
 
 def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):

@@ -1,0 +1,63 @@
+"""Cluster clients of the fixtures start quickly, and otherwise behave as those of redis-py do."""
+
+from __future__ import annotations
+
+import sys
+import threading
+
+import pytest
+import redis
+
+from pyredis_cluster import Cluster
+from pyredis_cluster.server.clients.connection import ClientConnection
+
+pytestmark = [
+    pytest.mark.usefixtures("_patient_visitors"),
+    pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
+]
+
+
+@pytest.fixture
+def threads(monkeypatch):
+    """For each piece of data that a server gets from a client, the id of the thread that runs it."""
+    seen, received = [], ClientConnection.data_received
+
+    def note(connection, data):
+        seen.append(threading.get_ident())
+        received(connection, data)
+
+    monkeypatch.setattr(ClientConnection, "data_received", note)
+    return seen
+
+
+def commands_asked(cluster):
+    stats = (node.run("INFO", "commandstats") for node in cluster.nodes)
+    return sum(b"cmdstat_command:" in each for each in stats)
+
+
+def test_cluster_clients_share_the_table_of_commands(redis_cluster, threads):
+    redis_cluster.client().close()
+    redis_cluster.reset()
+    with redis_cluster.client() as client:
+        assert client.mset_nonatomic({"a": 1, "b": 2})
+        assert client.zunion(["{a}1", "{a}2"]) == []  # Only the table says where these keys are.
+    assert commands_asked(redis_cluster) == 0
+    assert threading.get_ident() in threads
+
+
+async def test_asynchronous_cluster_clients_share_the_table_of_commands(async_redis_cluster, threads):
+    async with async_redis_cluster.client():
+        await async_redis_cluster.reset()
+    async with async_redis_cluster.client() as client:
+        assert await client.zunion(["{a}1", "{a}2"]) == []
+    assert commands_asked(async_redis_cluster) == 0
+    assert threading.get_ident() in threads
+
+
+def test_a_user_who_may_not_ask_for_the_commands_is_refused_as_in_production():
+    with Cluster(replicas_per_primary=0) as cluster:
+        cluster.client().close()
+        for node in cluster.nodes:
+            node.run("ACL", "SETUSER", "default", "-command")
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            cluster.client()
