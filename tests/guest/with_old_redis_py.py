@@ -5,6 +5,7 @@ import sys
 
 import pytest
 import redis
+import redis.asyncio
 
 
 def test_the_installation_has_kept_the_version():
@@ -27,6 +28,25 @@ def test_a_slot_moves_and_a_replica_takes_over(redis_cluster):
     migration.finish()
     redis_cluster.fail_over(redis_cluster.replicas_for("key")[0])
     assert client.get("key") == b"value"
+
+
+def slot_table(client):
+    return {slot: [node.name for node in nodes] for slot, nodes in client.nodes_manager.slots_cache.items()}
+
+
+def test_a_cluster_client_keeps_the_slot_table_of_a_plain_one(redis_cluster):
+    with redis_cluster.client() as client, redis.RedisCluster.from_url(redis_cluster.url) as plain:
+        assert slot_table(client) == slot_table(plain)
+        redis_cluster.fail_over(redis_cluster.replicas_for("key")[0])
+        assert client.incr("key") + plain.incr("key") == 3
+        assert slot_table(client) == slot_table(plain)
+
+
+@pytest.mark.asyncio
+async def test_an_asynchronous_cluster_client_has_the_slot_table_of_a_plain_one(async_redis_cluster):
+    plain = redis.asyncio.RedisCluster.from_url(async_redis_cluster.url)
+    async with async_redis_cluster.client() as client, plain:
+        assert slot_table(client) == slot_table(plain)
 
 
 @pytest.mark.redis_cluster(config={"requirepass": "secret"}, tls=True)

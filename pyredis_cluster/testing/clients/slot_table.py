@@ -1,0 +1,236 @@
+"""Makes the slot table of a new cluster client without redis-py's loops over all 16384 slots.
+
+The client still connects and sends CLUSTER SLOTS, and nothing is shared between clients. If the first reply
+covers all slots, redis-py gets it with each range cut down to two slots. It makes its nodes from that, and
+we extend the ranges afterwards. Any other reply, and each later refresh, is left to redis-py.
+
+The hooks are on the client's own `NodesManager`, and only while it starts. If that lacks a name which they
+need, they are not set.
+"""
+
+from __future__ import annotations
+
+import logging
+import sys
+from collections.abc import Iterator, Mapping, MutableMapping
+from contextlib import ExitStack, contextmanager
+from functools import cache, partial
+from typing import Any
+
+from pyredis_cluster.protocol.slots import SLOT_COUNT
+from pyredis_cluster.testing.clients.originals import ClusterNode
+
+_REQUEST = ("CLUSTER SLOTS",)
+
+Nodes = list[Any]
+"""The primary of a slot, and then its replicas."""
+
+
+class _LazyTable(MutableMapping[int, Nodes]):
+    """A slot table that looks a slot up in the ranges. Any other use fills a dict, which takes 1 to 2 ms."""
+
+    def __init__(self, ranges: list[tuple[range, Nodes]]) -> None:
+        self._ranges = ranges
+        self._dict: dict[int, Nodes] | None = None
+
+    def _filled(self) -> dict[int, Nodes]:
+        if self._dict is None:
+            filled = {slot: nodes for slots, nodes in self._ranges for slot in slots}
+            if self._dict is None:  # Another thread may have filled and changed it meanwhile.
+                self._dict = filled
+        return self._dict
+
+    def __getitem__(self, slot: int) -> Nodes:
+        if self._dict is not None:
+            return self._dict[slot]
+        for slots, nodes in self._ranges:
+            if slot in slots:
+                return nodes
+        raise KeyError(slot)
+
+    def __setitem__(self, slot: int, nodes: Nodes) -> None:
+        self._filled()[slot] = nodes
+
+    def __delitem__(self, slot: int) -> None:
+        del self._filled()[slot]
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._filled())
+
+    def __len__(self) -> int:
+        return len(self._filled())
+
+    def __repr__(self) -> str:
+        return repr(self._filled())
+
+    def clear(self) -> None:
+        self._filled().clear()
+
+    def copy(self) -> dict[int, Nodes]:
+        return self._filled().copy()
+
+
+class _Ranges:
+    """The ranges of slots that one client gets while it starts."""
+
+    def __init__(self) -> None:
+        self.shortened: list[range] = []
+        """The real ranges of the reply that was shortened; empty if there was none."""
+        self._has_reply = False
+
+    def shorten(self, reply: Any) -> Any:
+        """Cut each range in a reply to CLUSTER SLOTS down to two slots, if it is the first and complete."""
+        if self._has_reply:  # redis-py merges it with the earlier ones.
+            return reply
+        self._has_reply = True
+        self.shortened = _complete_ranges(reply)
+        if not self.shortened:
+            return reply
+        return [[first, min(first + 1, last), *nodes] for first, last, *nodes in reply]
+
+    def extended(self, short: Mapping[int, Nodes]) -> MutableMapping[int, Nodes]:
+        """The whole table, for the one that redis-py has made from the shortened reply."""
+        if all(short[slots[0]] is short[slots[1]] for slots in self.shortened if len(slots) > 1):
+            return _LazyTable([(slots, short[slots[0]]) for slots in self.shortened])
+        # Old versions have a list for each slot, and MOVED changes only that one.
+        return {slot: short[slots[0]].copy() for slots in self.shortened for slot in slots}
+
+
+def _complete_ranges(reply: Any) -> list[range]:
+    """The ranges in a reply to CLUSTER SLOTS if they have each slot exactly once; otherwise none."""
+    try:
+        ranges = [range(first, last + 1) for first, last, *_ in reply]
+    except (TypeError, ValueError):  # A fault can put anything in the reply.
+        return []
+    expected = 0
+    for slots in sorted(ranges, key=lambda slots: slots.start):
+        if not slots or slots.start != expected:
+            return []
+        expected = slots.stop
+    return ranges if expected == SLOT_COUNT else []
+
+
+class StartupNodes(list[ClusterNode]):
+    """The `startup_nodes` for a blocking client. Sets the hooks on the `NodesManager` that first reads them.
+
+    The manager asks for the slots in its constructor, so this is the only way to reach it in time.
+    """
+
+    _has_hooked = False
+
+    def __iter__(self) -> Iterator[ClusterNode]:
+        if not self._has_hooked:
+            reader: Any = sys._getframe(1).f_locals.get("self")
+            is_manager = _uses(reader, "create_redis_node", "check_slots_coverage", "slots_cache")
+            if is_manager and hasattr(reader, "__dict__"):
+                self._has_hooked = True
+                reader.initialize = partial(_start_blocking, reader)
+        return super().__iter__()
+
+
+def _uses(manager: object, *names: str) -> bool:
+    """Whether the method `initialize` of a `NodesManager` uses all these attributes."""
+    code = getattr(getattr(manager, "initialize", None), "__code__", None)
+    return code is not None and set(names).issubset(code.co_names)
+
+
+def _start_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
+    """Run the first `initialize` of a manager with a shortened reply, and extend the table."""
+    del manager.initialize
+    ranges, hooks = _Ranges(), ExitStack()
+    create, check = manager.create_redis_node, manager.check_slots_coverage
+
+    def create_redis_node(*arguments: Any, **options: Any) -> Any:
+        client = create(*arguments, **options)
+        if not ranges.shortened:
+            _override(client, "execute_command", partial(ask, client.execute_command), hooks)
+        return client
+
+    def ask(execute: Any, *request: Any, **options: Any) -> Any:
+        reply = execute(*request, **options)
+        return ranges.shorten(reply) if request == _REQUEST else reply
+
+    def check_slots_coverage(table: Mapping[int, Nodes]) -> bool:
+        return bool(ranges.shortened or check(table))
+
+    with hooks:
+        _override(manager, "create_redis_node", create_redis_node, hooks)
+        _override(manager, "check_slots_coverage", check_slots_coverage, hooks)
+        manager.initialize(*arguments, **options)
+    if ranges.shortened:
+        manager.slots_cache = ranges.extended(manager.slots_cache)
+
+
+def _override(instance: object, name: str, method: object, hooks: ExitStack) -> None:
+    setattr(instance, name, method)
+    hooks.callback(delattr, instance, name)
+
+
+def hook_asynchronous(client: Any) -> None:
+    """Let an asynchronous client set the hooks when it first connects."""
+    manager: Any = getattr(client, "nodes_manager", None)
+    if _uses(manager, "startup_nodes", "require_full_coverage", "slots_cache", "execute_command"):
+        manager.__class__ = _starting(manager.__class__)
+
+
+@cache
+def _starting(base: Any) -> Any:
+    """The class of an asynchronous `NodesManager` until its first start. Instances have no `__dict__`."""
+
+    class StartingManager(base):  # type: ignore[misc]
+        __slots__ = ()
+
+        async def initialize(self, *arguments: Any, **options: Any) -> None:
+            self.__class__ = base
+            with _hooked_asynchronous(self):
+                await self.initialize(*arguments, **options)
+
+    return StartingManager
+
+
+@contextmanager
+def _hooked_asynchronous(manager: Any) -> Iterator[None]:
+    """Shorten the first reply that a manager gets in the block, and extend the table at its end.
+
+    This manager has no method that checks the table. It finds the short one incomplete, and so must be kept
+    from asking further nodes and from raising.
+    """
+    if logging.getLogger(type(manager).__module__).isEnabledFor(logging.DEBUG):  # It would log all that.
+        yield
+        return
+    ranges = _Ranges()
+    required, earlier_table = manager.require_full_coverage, manager.slots_cache
+    for name, node in manager.startup_nodes.items():
+        manager.startup_nodes[name] = _AskedNode(node, manager, ranges)
+    try:
+        yield
+    finally:
+        manager.require_full_coverage = required
+        for name, node in manager.startup_nodes.items():
+            if isinstance(node, _AskedNode):
+                manager.startup_nodes[name] = node.original
+        if ranges.shortened and manager.slots_cache is not earlier_table:
+            manager.slots_cache = ranges.extended(manager.slots_cache)
+
+
+class _AskedNode:
+    """Stands in for a startup node while an asynchronous manager asks for the slots."""
+
+    def __init__(self, original: Any, manager: Any, ranges: _Ranges) -> None:
+        vars(self).update(original=original, _manager=manager, _ranges=ranges)
+
+    async def execute_command(self, *request: Any, **options: Any) -> Any:
+        if self._ranges.shortened:
+            raise LookupError("another node has told all slots")  # The manager skips a node that fails.
+        reply = await self.original.execute_command(*request, **options)
+        if request == _REQUEST:
+            reply = self._ranges.shorten(reply)
+        if self._ranges.shortened:
+            self._manager.require_full_coverage = False
+        return reply
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.original, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self.original, name, value)
