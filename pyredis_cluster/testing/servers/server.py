@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 from pyredis_cluster.deployment.place import Place
 from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.single import Deployment
-from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
@@ -141,12 +140,6 @@ class Server(Hosted[ServerNode]):
 
     def _new_node(self, port: int) -> ServerNode:
         return ServerNode(self.surroundings, port, self._directives)
-
-    def reset_at_once(self) -> bool:
-        """Do what `reset` does if that needs no waiting. Returns whether it was done."""
-        node = self.nodes[0]
-        is_calm = node.is_up and node.server.freezer.turns.is_idle and not node.faults.active
-        return is_calm and at_once(self.deployment.clear())
 
     async def __aenter__(self) -> ServerNode:
         await self.start()
