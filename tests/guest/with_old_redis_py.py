@@ -30,6 +30,11 @@ def test_a_slot_moves_and_a_replica_takes_over(redis_cluster):
     assert client.get("key") == b"value"
 
 
+def test_each_cluster_client_finds_the_keys_of_a_command(redis_cluster):
+    for count in (1, 2, 3):
+        assert redis_cluster.client().incr("n") == count
+
+
 def slot_table(client):
     return {slot: [node.name for node in nodes] for slot, nodes in client.nodes_manager.slots_cache.items()}
 

@@ -45,6 +45,30 @@ def test_cluster_clients_share_the_table_of_commands(redis_cluster, threads):
     assert threading.get_ident() in threads
 
 
+def test_a_client_has_its_own_copies_of_the_tables_of_a_plain_parser(redis_cluster):
+    for _ in range(2):
+        earlier = redis_cluster.client().commands_parser
+        earlier.commands.clear()
+        earlier._movablekeys_specs.clear()
+    parser = redis_cluster.client().commands_parser
+    with redis.RedisCluster.from_url(redis_cluster.url) as plain:
+        assert parser.commands == plain.commands_parser.commands
+        assert parser._movablekeys_specs == plain.commands_parser._movablekeys_specs
+
+
+def test_a_parser_with_an_unknown_table_gets_the_whole_reply(monkeypatch):
+    initialize = redis.cluster.CommandsParser.initialize
+
+    def initialize_more(parser, client):
+        initialize(parser, client)
+        parser.names = set(parser.commands)
+
+    monkeypatch.setattr(redis.cluster.CommandsParser, "initialize", initialize_more)
+    with Cluster(replicas_per_primary=0) as cluster:
+        for _ in range(2):
+            assert "get" in cluster.client().commands_parser.names
+
+
 async def test_asynchronous_cluster_clients_share_the_table_of_commands(async_redis_cluster, threads):
     async with async_redis_cluster.client():
         await async_redis_cluster.reset()

@@ -12,6 +12,7 @@ from contextlib import closing
 import pytest
 import redis
 import redis.asyncio
+from redis.event import AsyncAfterSlotsCacheRefreshEvent, AsyncEventListenerInterface, EventDispatcher
 
 from pyredis_cluster.testing.clients.slot_table import _complete_ranges
 
@@ -153,3 +154,16 @@ async def test_the_debug_log_of_an_asynchronous_client_shows_no_failure(async_re
         async with async_redis_cluster.client():
             assert "slots fully covered: True" in caplog.text
             assert "CLUSTER SLOTS failed" not in caplog.text
+
+
+async def test_a_listener_of_an_asynchronous_client_sees_all_slots(async_redis_cluster):
+    sizes = []
+
+    class Listener(AsyncEventListenerInterface):
+        async def listen(self, event):
+            sizes.append(len(client.nodes_manager.slots_cache))
+
+    dispatcher = EventDispatcher({AsyncAfterSlotsCacheRefreshEvent: [Listener()]})
+    client = async_redis_cluster.client(event_dispatcher=dispatcher)
+    async with client:
+        assert sizes == [16384]
