@@ -258,6 +258,13 @@ class LoopThread:
                 raise
             started.set_exception(error)
 
+    def _before_fork(self) -> None:
+        """Give direct connections real sockets, which the new process may go on using."""
+        if (loop := self.open_loop) is not None:
+            for network in set(loop.networks.values()):
+                with contextlib.suppress(OSError):  # There are no descriptors left.
+                    network.move_to_real_sockets()
+
     def _forked(self) -> None:
         """Forget what only the threads of the parent process could release."""
         self._lock, self.reserved_until, self.before_stop = threading.Lock(), None, None
@@ -284,4 +291,4 @@ SHARED: Final = LoopThread()
 
 if hasattr(os, "register_at_fork"):
     guard_forks(lambda: None if SHARED._is_inherited else SHARED._loop)
-    os.register_at_fork(after_in_child=SHARED._forked)
+    os.register_at_fork(before=SHARED._before_fork, after_in_child=SHARED._forked)

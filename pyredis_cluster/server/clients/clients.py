@@ -67,8 +67,7 @@ class Clients:
         self.connections[connection] = None
         peer, own = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
         sock = transport.get_extra_info("socket")
-        if sock is not None:
-            session.fd = sock.fileno()
+        session.fd = sock.fileno() if sock is not None else transport.get_extra_info("descriptor", -1)
         session.uses_tls = transport.get_extra_info("ssl_object") is not None
         if isinstance(peer, tuple):
             session.address = format_address(peer)

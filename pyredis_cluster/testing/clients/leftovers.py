@@ -59,11 +59,14 @@ def loops_of(client: Any) -> set[asyncio.AbstractEventLoop]:
 def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
     """The addresses of both ends of each open connection, as CLIENT LIST shows them."""
     for connection in connections:
-        writer = getattr(connection, "_writer", None)
-        sock = writer.get_extra_info("socket") if writer else getattr(connection, "_sock", None)
-        with contextlib.suppress(OSError):
-            if sock is not None and isinstance(own := sock.getsockname(), tuple):
-                yield format_address(own), format_address(sock.getpeername())
+        own = peer = None
+        if writer := getattr(connection, "_writer", None):
+            own, peer = writer.get_extra_info("sockname"), writer.get_extra_info("peername")
+        elif sock := getattr(connection, "_sock", None):
+            with contextlib.suppress(OSError):
+                own, peer = sock.getsockname(), sock.getpeername()
+        if isinstance(own, tuple) and isinstance(peer, tuple):
+            yield format_address(own), format_address(peer)
 
 
 def guard(client: Any, check: Callable[[], None]) -> None:

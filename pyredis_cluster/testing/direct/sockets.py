@@ -1,185 +1,207 @@
-"""A pair of sockets that looks like a TCP connection, and saves system calls where nobody can notice.
+"""The socket of a blocking client for one end of a pipe.
 
-Requests are offered to a function before they go into the socket. A short reply is kept in memory as long as
-the client neither waits for its socket nor has asked for the file descriptor, with which it could wait.
-
-The two ends share no lock. A finalizer or a signal's handler could run while the client held it, send a
-command, and wait for a server that waits for the lock.
+It has the methods that redis-py needs. For any other, such as `fileno`, the connection moves to a real socket
+for good, whose data the servers' loop relays to the pipe.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import errno
+import math
+import os
 import socket
-from collections.abc import Callable, Iterable
-from typing import Any, Final
+from _thread import TIMEOUT_MAX, LockType, RLock, allocate_lock
+from collections.abc import Callable
+from functools import partial
+from typing import Any
 
+from pyredis_cluster.server.net.inheritance import not_inherited
 from pyredis_cluster.server.net.originals import Socket
-
-Address = tuple[str, int]
-
-_BUFFER_BYTES: Final = 2 << 20
-"""About what a TCP connection holds. Linux grants no more than twice `net.core.wmem_max`."""
-_MOST_JOINED_BYTES: Final = 1 << 16
-_MOST_KEPT_BYTES: Final = 4096
-"""Any system's empty socket takes this much at once."""
+from pyredis_cluster.server.real_time import monotonic
+from pyredis_cluster.testing.direct.loop import OpenLoop
+from pyredis_cluster.testing.direct.pipe import Address, PipeEnd
+from pyredis_cluster.testing.direct.transport import PipeTransport
 
 
-class _End(Socket):
-    """One socket of a pair. It has the addresses of a TCP connection, and accepts the options of one."""
+class PipeSocket:
+    """Looks like a TCP socket, with its timeouts and errors. `loop` is that of the server."""
 
-    def __init__(self, plain: socket.socket, name: Address, peer_name: Address) -> None:
-        super().__init__(socket.AF_UNIX, socket.SOCK_STREAM, 0, plain.detach())
-        self._name, self._peer_name = name, peer_name
-        with contextlib.suppress(OSError):
-            self.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _BUFFER_BYTES)
+    def __init__(self, loop: OpenLoop, end: PipeEnd) -> None:
+        self._loop = loop
+        self._end = end
+        self._timeout_s: float | None = None
+        self._has_sent_in_vain = False
+        self._waiters: list[LockType] = []
+        """A lock for each thread that waits. Releasing it wakes that thread."""
+        self._lock = RLock()
+        """Keeps the client's threads from using the pipe while the connection moves. No server takes it."""
+        self._real: socket.socket | None = None
+        """The real socket, once the connection has moved."""
+        end.owner = self
+        end.on_change = partial(_wake_all, self._waiters)
 
     def getsockname(self) -> Address:
-        return self._name
+        """The made-up address of the client."""
+        return self._end.address
 
     def getpeername(self) -> Address:
-        return self._peer_name
+        """The address of the server."""
+        return self._end.peer.address
 
-    def setsockopt(self, level: int, *option: Any) -> None:
-        if level != socket.IPPROTO_TCP:
-            super().setsockopt(level, *option)
+    def setsockopt(self, *option: object) -> None:
+        """Accept an option. A pipe has no packets, and so none has an effect."""
 
+    def gettimeout(self) -> float | None:
+        """The time limit for each send and receive."""
+        return self._timeout_s
 
-class ServerEnd(_End):
-    """The server's socket. `kept` is always the first of the data that the client has not read yet."""
+    def settimeout(self, timeout_s: float | None) -> None:
+        """Set the time limit for each send and receive. Raises ValueError if it is negative."""
+        if timeout_s is not None and timeout_s < 0:
+            raise ValueError("Timeout value out of range")
+        self._timeout_s = timeout_s
+        if self._real is not None:
+            self._real.settimeout(timeout_s)
 
-    def __init__(self, plain: socket.socket, name: Address, peer_name: Address) -> None:
-        super().__init__(plain, name, peer_name)
-        self.setblocking(False)
-        self.may_keep = False
-        """Whether the client's own thread is running the server, so that it will soon ask for the reply."""
-        self.kept: list[bytes] = []
-        """At most one reply. It belongs to the end that pops it."""
-        self.sent_bytes = self.read_bytes = 0
-        """How much data the server has put into the socket, and how much the client has taken from it."""
-        self.watchers = 0
-        """How many calls wait for the client's socket; one more once its file descriptor is known."""
-
-    def send(self, data: Any, flags: int = 0) -> int:
-        is_in_use = self.kept or self.sent_bytes != self.read_bytes or self.watchers
-        if is_in_use or not self.may_keep or len(data) > _MOST_KEPT_BYTES:
-            return self.sendmsg([data])
-        self.kept.append(bytes(data))
-        if self.watchers:  # Another thread has just begun to wait.
-            self.release_kept()
-        return len(data)
-
-    def sendmsg(self, buffers: Iterable[Any], *_: Any) -> int:
-        self.release_kept()
-        size = super().sendmsg(buffers)
-        self.sent_bytes += size
-        return size
-
-    def release_kept(self) -> None:
-        """Put the kept reply into the socket. Only the server may call this."""
-        if self.kept:
-            with contextlib.suppress(IndexError, OSError):  # The client has just taken it, or has left.
-                size = super().send(self.kept.pop())
-                self.sent_bytes += size
-
-    def shutdown(self, how: int) -> None:
-        self.release_kept()
-        super().shutdown(how)
-
-    def close(self) -> None:
-        self.release_kept()
-        super().close()
-
-
-class ClientEnd(_End):
-    """The client's socket."""
-
-    hand_over: Callable[[bytes], bool | None]
-    """Lets the server run requests at once. Returns whether it did."""
-    ask_for_kept: Callable[[], None]
-    """Makes the server put the kept reply into the socket soon."""
-    hang_up: Callable[[], object]
-    """Tells the server at once, if possible, that the client closes the connection."""
-
-    def __init__(self, plain: socket.socket, peer: ServerEnd) -> None:
-        super().__init__(plain, peer.getpeername(), peer.getsockname())
-        self._peer = peer
-        self._is_polled = False
-        self._has_sent_in_vain = False
-
-    def sendall(self, data: Any, flags: int = 0) -> None:
-        if not self.hand_over(data):
-            self._write(super().sendall, data, flags)
-
-    def send(self, data: Any, flags: int = 0) -> int:
-        return len(data) if self.hand_over(data) else self._write(super().send, data, flags)
-
-    def sendmsg(self, buffers: Iterable[Any], *_: Any) -> int:
-        parts = list(filter(len, buffers))
-        return self.send(b"".join(parts) if sum(map(len, parts)) <= _MOST_JOINED_BYTES else parts[0])
-
-    def _write(self, write: Callable[[Any, int], Any], data: Any, flags: int) -> int:
+    def sendall(self, data: bytes | bytearray | memoryview) -> None:
+        """Send data, and wait while the pipe is full. Raises OSError, and RuntimeError in a server's code."""
+        self._loop.refuse_client()
         try:
-            return write(data, flags) or 0
+            self._send(bytes(data))
         except BrokenPipeError:
             # Over TCP, the first write to a connection that the server has closed still succeeds.
             if self._has_sent_in_vain:
                 raise
             self._has_sent_in_vain = True
-            return len(data)
+
+    def _send(self, data: bytes) -> None:
+        end, sent_bytes = self._end, 0
+        while True:
+            with self._lock:
+                if self._real is not None:
+                    break
+                if end.is_closed or end.peer.is_closed:
+                    raise _system_error(errno.EBADF if end.is_closed else errno.EPIPE)
+                part = data[sent_bytes : sent_bytes + end.room_bytes]
+                end.write(part)
+            sent_bytes += len(part)
+            if sent_bytes == len(data):
+                return
+            self._require(lambda: end.room_bytes > 0)
+        self._real.sendall(data[sent_bytes:])
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        if kept := self._take(size, flags):
-            return kept
-        data: bytes = self.waiting(super().recv, size, flags)
-        self._count(len(data), flags)
-        return data
+        """Wait for data, and return it; nothing at the end of the stream. Raises OSError."""
+        end = self._end
+        if not end.is_readable:
+            self._require(lambda: end.is_readable)
+        with self._lock:
+            if self._real is None:
+                return end.peek(size) if flags == socket.MSG_PEEK else end.read(size)
+        return self._real.recv(size, flags)
 
-    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
-        if data := self._take(nbytes or len(buffer), flags):
-            buffer[: len(data)] = data
-            return len(data)
-        size: int = self.waiting(super().recv_into, buffer, nbytes, flags)
-        self._count(size, flags)
-        return size
+    def recv_into(self, buffer: bytearray) -> int:
+        """Like `recv`, but put the data into `buffer`, and return its size."""
+        data = self.recv(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
 
-    def _take(self, most_bytes: int, flags: int) -> bytes:
-        kept = self._peer.kept
+    def wait_for_input(self, timeout_s: float | None) -> bool:
+        """Wait for data, the end of the stream, or a move. Return whether that was in time."""
+        end = self._end
+        return end.is_readable or (timeout_s != 0 and self._wait(lambda: end.is_readable, timeout_s))
+
+    def _require(self, condition: Callable[[], bool]) -> None:
+        """Wait for a condition. Raises TimeoutError, or BlockingIOError if the timeout is 0."""
+        if not self._wait(condition, self._timeout_s):
+            raise _system_error(errno.EAGAIN) if self._timeout_s == 0 else TimeoutError("timed out")
+
+    def _wait(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
+        """Wait until a condition holds, or the pipe is out of use. Return whether that was in time."""
+        end_s = math.inf if timeout_s is None else monotonic() + timeout_s
+        waiter = allocate_lock()
+        self._waiters.append(waiter)
         try:
-            return kept.pop() if kept and not flags and len(kept[0]) <= most_bytes else b""
-        except IndexError:  # The server has just put it into the socket.
-            return b""
-
-    def _count(self, size: int, flags: int) -> None:
-        self._peer.read_bytes += 0 if flags & socket.MSG_PEEK else size
-
-    def waiting(self, wait: Callable[..., Any], *arguments: object) -> Any:
-        """Call `wait`, which may wait for this socket, and does not keep its file descriptor."""
-        self._watch()
-        try:
-            self._is_polled = True
-            return wait(*arguments)
+            while not (condition() or self._end.is_closed or self._real is not None):
+                if (left_s := end_s - monotonic()) <= 0:
+                    return False
+                waiter.acquire(timeout=min(left_s, TIMEOUT_MAX))
+            return True
         finally:
-            self._is_polled = False
-            self._peer.watchers -= 1
-
-    def _watch(self) -> None:
-        self._peer.watchers += 1
-        if self._peer.kept:
-            self.ask_for_kept()
-
-    def fileno(self) -> int:
-        if not self._is_polled:
-            self._watch()
-        return super().fileno()
+            self._waiters.remove(waiter)
 
     def shutdown(self, how: int) -> None:
-        if how == socket.SHUT_RDWR:
-            self.hang_up()
-        super().shutdown(how)
+        """End the connection, and wake the threads that wait for it. Raises OSError."""
+        if self._real is None and how == socket.SHUT_RDWR:
+            self.close()
+        else:
+            self.move_to_real_socket().shutdown(how)
 
     def close(self) -> None:
+        """Close the connection."""
+        if self._real is not None:
+            self._real.close()
+            return
         try:
-            self.hang_up()
+            self._end.close()
         finally:
-            super().close()
+            _wake_all(self._waiters)
+
+    def has_moved(self) -> bool:
+        """Whether the connection uses a real socket."""
+        return self._real is not None
+
+    def move_to_real_socket(self) -> socket.socket:
+        """Continue the connection on a real socket, and return that. Raises OSError."""
+        with self._lock:
+            if self._real is None:
+                self._real, far = socket.socketpair()
+                self._real.settimeout(self._timeout_s)
+                self._end.owner = None
+                not_inherited(far).setblocking(False)
+                if not self._loop.mailbox.post(partial(_relay, self._loop, far, self._end)):
+                    far.close()
+                _wake_all(self._waiters)
+            return self._real
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") or not hasattr(Socket, name):
+            raise AttributeError(name)
+        return getattr(self.move_to_real_socket(), name)
+
+
+def _wake_all(waiters: list[LockType]) -> None:
+    for waiter in waiters.copy():
+        with contextlib.suppress(RuntimeError):  # Its thread is awake already.
+            waiter.release()
+
+
+def _system_error(number: int) -> OSError:
+    return OSError(number, os.strerror(number))
+
+
+def _relay(loop: OpenLoop, sock: socket.socket, end: PipeEnd) -> None:
+    """From now on, pass all data and the end of the connection between a socket and the client's end."""
+    from_socket, from_pipe = _Forwarder(), _Forwarder()
+    from_pipe.target = loop.open_transport(sock, from_socket)
+    from_socket.target = PipeTransport(loop, end, from_pipe)
+
+
+class _Forwarder(asyncio.Protocol):
+    """Passes the events of its own transport on to `target`."""
+
+    target: asyncio.Transport
+
+    def data_received(self, data: bytes) -> None:
+        self.target.write(data)
+
+    def pause_writing(self) -> None:
+        self.target.pause_reading()
+
+    def resume_writing(self) -> None:
+        self.target.resume_reading()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.target.close()

@@ -11,18 +11,20 @@ import sys
 import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 import redis
+import redis.asyncio.retry
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster import Server
 from pyredis_cluster.server.clients.connection import ClientConnection
-from pyredis_cluster.testing.clients.direct import connect_directly
+from pyredis_cluster.testing.clients.direct import made_direct
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
-from tests.support.wire import RawClient, direct_client
+from tests.support.wire import ConnectionClosedError, RawClient, direct_client
 
 pytestmark = [
     pytest.mark.usefixtures("_patient_visitors"),
@@ -229,7 +231,7 @@ def test_a_dead_server_refuses_and_a_new_one_accepts(connect, redis_server):
 
 
 def test_the_first_write_to_a_closed_connection_succeeds_as_over_tcp(redis_server):
-    with raw(redis_server)._socket as sock:
+    with closing(raw(redis_server)._socket) as sock:
         redis_server.kill()
         assert sock.recv(10) == b""
         sock.sendall(b"PING\r\n")
@@ -265,6 +267,90 @@ def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):
         client.eval("for i = 1, 3 do end return 'a reply'", 0)
 
 
-def test_a_large_write_may_begin_with_an_empty_buffer(redis_server):
-    with connect_directly("127.0.0.1", redis_server.port) as sock:
-        assert sock.sendmsg([b"", b"\r\n" * 100_000]) > 0
+def test_a_client_opens_no_socket(redis_server, monkeypatch):
+    client = redis_server.client()
+    monkeypatch.setattr(socket, "socketpair", None)
+    monkeypatch.setattr(socket, "getaddrinfo", None)
+    with client.pubsub() as pubsub:
+        pubsub.subscribe("news")
+        assert pubsub.get_message(timeout=10)["type"] == "subscribe"
+        assert pubsub.get_message(timeout=0.001) is None
+        assert client.publish("news", "x" * 5_000_000) == 1
+        assert len(pubsub.get_message(timeout=10)["data"]) == 5_000_000
+
+
+def test_a_write_to_a_paused_server_times_out_once_the_connection_is_full(connect, redis_server):
+    client = connect(socket_timeout=0.1, **ONCE)
+    wait_until(client.ping)
+    redis_server.pause()
+    with pytest.raises(redis.TimeoutError, match="writing"):
+        client.set("key", bytes(30_000_000))
+
+
+async def test_an_asynchronous_write_times_out_in_the_same_way(async_redis_server):
+    retry = redis.asyncio.retry.Retry(NoBackoff(), 0)
+    async with async_redis_server.client(socket_timeout=0.2, retry=retry) as client:
+        await client.ping()
+        async_redis_server.pause()
+        with pytest.raises(redis.TimeoutError, match="writing"):
+            await client.set("key", bytes(10_000_000))
+
+
+async def test_large_values_pass_an_asynchronous_client_in_both_directions(async_redis_server):
+    value = os.urandom(5_000_000)
+    async with async_redis_server.client() as client:
+        assert await client.pipeline().set("key", value).get("key").execute() == [True, value]
+
+
+def test_a_client_over_its_output_limit_gets_only_what_the_connection_holds(redis_server):
+    redis_server.run("CONFIG", "SET", "client-output-buffer-limit", "pubsub 3mb 0 0")
+    with raw(redis_server) as subscriber, redis_server.client() as client:
+        subscriber.call("SUBSCRIBE", "news")
+        receivers = [client.publish("news", bytes(1_000_000)) for _ in range(8)]
+        assert receivers[:4] + receivers[-1:] == [1, 1, 1, 1, 0]
+        assert all(len(subscriber.read()) > 1_000_000 for _ in range(2))
+        with pytest.raises(ConnectionClosedError):
+            subscriber.read()
+
+
+def test_a_waiting_thread_follows_its_connection_to_a_real_socket(redis_server):
+    with raw(redis_server) as client, ThreadPoolExecutor() as pool:
+        client.send("BLPOP", "jobs", 10)
+        popped = pool.submit(client.read)
+        wait_until(lambda: client._socket._waiters)
+        assert client._socket.fileno() > 2
+        redis_server.run("RPUSH", "jobs", bytes(5_000_000))
+        assert len(popped.result()) > 5_000_000
+        redis_server.kill()
+        with pytest.raises(ConnectionClosedError):
+            client.read()
+
+
+def test_closing_a_client_wakes_the_thread_that_waits_for_it(connect, redis_server):
+    client = connect(**ONCE)
+    with ThreadPoolExecutor() as pool:
+        popped = pool.submit(client.blpop, "jobs", 0)
+        wait_until(lambda: b"blocked_clients:1" in redis_server.run("INFO", "clients"))
+        client.connection_pool.disconnect()
+        assert isinstance(popped.exception(10), redis.ConnectionError | ValueError | AttributeError)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, data is on its way for a moment")
+def test_a_request_of_another_thread_does_not_overtake_a_socket_either(redis_server):
+    def count(direct, plain):
+        for _ in range(100):
+            plain.send("INCR", "n")
+            seen = direct.ask("GET", "n").value
+            yield b":%b\r\n" % (seen or b"0") == plain.read()
+
+    with raw(redis_server) as direct, RawClient(redis_server.port) as plain, ThreadPoolExecutor() as pool:
+        plain.call("PING")
+        assert sum(pool.submit(list, count(direct, plain)).result()) > 50
+
+
+def test_an_asynchronous_client_fails_in_a_second_event_loop_as_over_tcp(redis_server):
+    client = made_direct(redis.asyncio.Redis(host=redis_server.host, port=redis_server.port))
+    assert asyncio.run(client.ping())
+    with pytest.raises(RuntimeError, match="loop"):
+        asyncio.run(client.ping())
+    wait_until(lambda: b"cmd=ping" not in redis_server.run("CLIENT", "LIST"))

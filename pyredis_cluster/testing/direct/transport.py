@@ -1,0 +1,140 @@
+"""The asyncio transport for one end of a pipe. Servers and asynchronous clients use the same class."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from _thread import get_ident
+from typing import Final
+
+from pyredis_cluster.server.net.network import MOST_RECEIVED_BYTES
+from pyredis_cluster.testing.direct.pipe import PipeEnd
+
+_HIGH_WATER_BYTES: Final = 64 * 1024
+_LOW_WATER_BYTES: Final = 16 * 1024
+
+
+class PipeTransport(asyncio.Transport):
+    """Behaves like the transport of a socket in `loop`. `extra` adds to the results of `get_extra_info`."""
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, end: PipeEnd, protocol: asyncio.Protocol, **extra: object
+    ) -> None:
+        super().__init__({"sockname": end.address, "peername": end.peer.address, **extra})
+        self._loop = loop
+        self._end = end
+        self._protocol: asyncio.Protocol | None = protocol
+        self._unsent = bytearray()
+        self._is_due = False
+        self._is_reading = True
+        self._is_closing = False
+        self._is_told_to_pause = False
+        self._has_seen_eof = False
+        end.on_change = self._wake
+        protocol.connection_made(self)
+        if end.is_readable:
+            self._wake()
+
+    def _wake(self) -> None:
+        """Let the loop call `take_turn` in its next turn. Any thread may call this."""
+        if self._is_due:
+            return
+        self._is_due = True
+        loop = self._loop
+        is_own_thread = getattr(loop, "_thread_id", None) == get_ident()
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            (loop.call_soon if is_own_thread else loop.call_soon_threadsafe)(self.take_turn)
+
+    def take_turn(self) -> None:
+        """Call `handle_events` as a callback of the loop: an error of the protocol closes the connection."""
+        self._is_due = False
+        try:
+            self.handle_events()
+        except Exception:
+            self.abort()
+            raise
+
+    def handle_events(self) -> None:
+        """Send what there is room for, and pass one read or the end of the stream to the protocol."""
+        end, protocol = self._end, self._protocol
+        if self._unsent:
+            self._flush()
+        if protocol is None or not self._is_reading or self._has_seen_eof or not end.is_readable:
+            return
+        if data := end.read(MOST_RECEIVED_BYTES):
+            protocol.data_received(data)
+            if self._is_reading and end.is_readable:
+                self._wake()
+        else:
+            self._has_seen_eof = True
+            if not protocol.eof_received():
+                self.close()
+
+    def write(self, data: bytes | bytearray | memoryview) -> None:
+        if self._is_closing:
+            return
+        if self.has_room(len(data)):
+            self._end.write(bytes(data))
+        else:
+            self._unsent += data
+            self._flush()
+
+    def has_room(self, size: int) -> bool:
+        """Whether a write of this size would go straight into the pipe."""
+        return not (self._is_closing or self._unsent) and size <= self._end.room_bytes
+
+    def _flush(self) -> None:
+        """Move unsent data into the pipe, and pause or resume the protocol according to the rest."""
+        unsent = self._unsent
+        while unsent and (room_bytes := self._end.room_bytes):
+            data = bytes(unsent[:room_bytes])
+            del unsent[:room_bytes]
+            self._end.write(data)
+        if self._is_closing and not unsent:
+            self.abort()
+        elif self._protocol is not None:
+            self._control_flow(self._protocol)
+
+    def _control_flow(self, protocol: asyncio.Protocol) -> None:
+        if self._is_told_to_pause and len(self._unsent) <= _LOW_WATER_BYTES:
+            self._is_told_to_pause = False
+            protocol.resume_writing()
+        elif not self._is_told_to_pause and len(self._unsent) > _HIGH_WATER_BYTES:
+            self._is_told_to_pause = True
+            protocol.pause_writing()
+
+    def get_write_buffer_size(self) -> int:
+        return len(self._unsent)
+
+    def pause_reading(self) -> None:
+        self._is_reading = False
+
+    def resume_reading(self) -> None:
+        if not (self._is_reading or self._is_closing):
+            self._is_reading = True
+            self._wake()
+
+    def is_reading(self) -> bool:
+        return self._is_reading
+
+    def is_closing(self) -> bool:
+        return self._is_closing
+
+    def close(self) -> None:
+        """Close the connection as soon as all data is in the pipe."""
+        self._is_closing, self._is_reading = True, False
+        if not self._unsent:
+            self.abort()
+
+    def abort(self) -> None:
+        """Close the connection. Data that is not in the pipe yet is lost."""
+        self._is_closing, self._is_reading = True, False
+        self._unsent.clear()
+        if not self._end.is_closed:
+            self._end.close()
+            self._loop.call_soon(self._report_loss)
+
+    def _report_loss(self) -> None:
+        protocol, self._protocol = self._protocol, None
+        if protocol is not None:
+            protocol.connection_lost(None)
