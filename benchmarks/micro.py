@@ -1,4 +1,4 @@
-"""Times single functions: parse requests, find slots, encode replies. ``python -m benchmarks.micro``."""
+"""Times single steps: parsing, key slots, encoding, and INFO. ``python -m benchmarks.micro``."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ import timeit
 from collections.abc import Callable
 
 import click
+from redis import Redis
 
+from pyredis_cluster import Cluster, Server
 from pyredis_cluster.protocol.reply import OK, Reply, encode
 from pyredis_cluster.protocol.request import RequestParser, StrictParser
 from pyredis_cluster.protocol.slots import key_slot
@@ -53,6 +55,12 @@ def _hashing(key: bytes) -> Callable[[], object]:
     return lambda: key_slot(key)
 
 
+def _asking_info(client: Redis) -> Callable[[], object]:
+    """Send INFO with `client`. redis-py does not parse the text, which takes longer than the request."""
+    client.set_response_callback("INFO", lambda text, **options: text)
+    return client.info
+
+
 def benchmarks() -> list[tuple[str, Callable[[], object], int]]:
     """The functions to time, each with a name and the number of requests, keys or replies per call."""
     found: list[tuple[str, Callable[[], object], int]] = []
@@ -81,6 +89,9 @@ def main(rounds: int) -> None:
     """Print nanoseconds per request, key or reply."""
     for name, function, units in benchmarks():
         click.echo(f"{name:<44} {best_ns(function, rounds) / units:>10,.0f} ns")
+    with Server() as server, Cluster() as cluster:
+        for name, client in (("a server", server.client()), ("a cluster node", cluster.nodes[0].client())):
+            click.echo(f"{f'INFO of {name}':<44} {best_ns(_asking_info(client), rounds):>10,.0f} ns")
 
 
 if __name__ == "__main__":

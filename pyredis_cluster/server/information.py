@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import os
 import sys
+from functools import cache
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.server.process import monotonic_clock
+
+if sys.platform != "win32":
+    import resource
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -28,19 +32,18 @@ _EXECUTABLE = _executable()
 
 def information(server: Server) -> dict[str, str]:
     """The INFO fields about process and platform, by name."""
-    import platform  # imported late, because it is slow and not needed to start
-
     config = server.config
     facts = {
+        **_platform(),
         "process_id": str(os.getpid()),
         "process_supervised": server.supervised_by,
-        "os": f"{platform.system()} {platform.release()} {platform.machine()}",
-        "arch_bits": str(64 if sys.maxsize > 1 << 32 else 32),
         "executable": _EXECUTABLE,
         "config_file": config.config_file,
         "tcp_port": str(config.client_port),
         "multiplexing_api": server.network.api,
-        "monotonic_clock": monotonic_clock(),
+        **listeners(config),
+        **cpu_seconds(),
+        **memory(),
     }
     if server.migrations is not None:
         facts["migrate_cached_sockets"] = str(server.migrations.kept_count)
@@ -52,7 +55,20 @@ def information(server: Server) -> dict[str, str]:
         facts |= server.tls.watch.facts
     if server.cluster is not None:
         facts |= server.cluster.information()
-    return facts | listeners(config) | cpu_seconds() | memory()
+    return facts
+
+
+@cache
+def _platform() -> dict[str, str]:
+    """The INFO fields that never change."""
+    import platform  # imported late, because it is slow and not needed to start
+
+    names = platform.uname()
+    return {
+        "os": f"{names.system} {names.release} {names.machine}",
+        "arch_bits": str(64 if sys.maxsize > 1 << 32 else 32),
+        "monotonic_clock": monotonic_clock(),
+    }
 
 
 def listeners(config: Config) -> dict[str, str]:
@@ -61,7 +77,7 @@ def listeners(config: Config) -> dict[str, str]:
     The numbers are fixed. A kind of socket that is not used has no field.
     """
     found: dict[str, str] = {}
-    addresses = "".join(f",bind={address}" for address in config.words("bind"))
+    addresses = "".join([f",bind={address}" for address in config.words("bind")])
     if port := config.integer("port"):
         found["listener0"] = f"name=tcp{addresses},port={port}"
     if config.text("unixsocket"):
@@ -73,9 +89,7 @@ def listeners(config: Config) -> dict[str, str]:
 
 def cpu_seconds() -> dict[str, str]:
     """CPU time of the process, its children and, if the platform reports it, its main thread."""
-    try:
-        import resource
-    except ImportError:
+    if sys.platform == "win32":
         times = os.times()
         return {
             "used_cpu_sys": f"{times.system:.6f}",
@@ -83,14 +97,18 @@ def cpu_seconds() -> dict[str, str]:
             "used_cpu_sys_children": f"{times.children_system:.6f}",
             "used_cpu_user_children": f"{times.children_user:.6f}",
         }
-    whom = [("", resource.RUSAGE_SELF), ("_children", resource.RUSAGE_CHILDREN)]
+    process = resource.getrusage(resource.RUSAGE_SELF)
+    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+    facts = {
+        "used_cpu_sys": f"{process.ru_stime:.6f}",
+        "used_cpu_user": f"{process.ru_utime:.6f}",
+        "used_cpu_sys_children": f"{children.ru_stime:.6f}",
+        "used_cpu_user_children": f"{children.ru_utime:.6f}",
+    }
     if hasattr(resource, "RUSAGE_THREAD"):
-        whom.append(("_main_thread", resource.RUSAGE_THREAD))
-    facts: dict[str, str] = {}
-    for suffix, who in whom:
-        usage = resource.getrusage(who)
-        facts[f"used_cpu_sys{suffix}"] = f"{usage.ru_stime:.6f}"
-        facts[f"used_cpu_user{suffix}"] = f"{usage.ru_utime:.6f}"
+        thread = resource.getrusage(resource.RUSAGE_THREAD)
+        facts["used_cpu_sys_main_thread"] = f"{thread.ru_stime:.6f}"
+        facts["used_cpu_user_main_thread"] = f"{thread.ru_utime:.6f}"
     return facts
 
 
@@ -100,8 +118,8 @@ def memory() -> dict[str, str]:
     try:
         page_bytes = os.sysconf("SC_PAGE_SIZE")
         facts["total_system_memory"] = str(page_bytes * os.sysconf("SC_PHYS_PAGES"))
-        with open("/proc/self/statm", encoding="ascii") as statm:
-            facts["used_memory_rss"] = str(int(statm.read().split()[1]) * page_bytes)
+        with open("/proc/self/statm", "rb", buffering=0) as statm:
+            facts["used_memory_rss"] = str(int(statm.read(256).split()[1]) * page_bytes)
     except (OSError, ValueError, AttributeError, IndexError):
         pass
     return facts

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info.additions import InfoAdditions, Layout, layout_of
-from pyredis_cluster.commands.info.fields import Facts, Fields, Section, newer_than
+from pyredis_cluster.commands.info.fields import Facts, Section, fields_of, lines_of, newer_than
 from pyredis_cluster.commands.info.sections import SECTIONS, replication
 from pyredis_cluster.commands.registry import declared
 from pyredis_cluster.execution.call import Call
@@ -27,6 +27,7 @@ info = Group("server")
 _NOT_BY_DEFAULT = {"Commandstats", "Latencystats", "Debug"}
 _DEFAULT = frozenset(title.lower() for title in SECTIONS if title not in _NOT_BY_DEFAULT)
 _ALL = frozenset(title.lower() for title in SECTIONS if title != "Debug")
+_WITHOUT_ARGUMENTS = _DEFAULT | {"default"}
 _GROUPS = {"default": _DEFAULT, "all": _ALL, "everything": _ALL, "module_list": frozenset({"modules"})}
 
 
@@ -60,7 +61,7 @@ def info_of_7_0(call: Call, argv: list[bytes]) -> Reply:
     A verbatim string with lines `field:value`, in sections. Fields and sections that newer versions added are
     left out.
     """
-    return _reply(call, argv, _older(call, argv))
+    return _reply(call, argv, [(title, lines_of(fields)) for title, fields in _older(call, argv)])
 
 
 @info.before("7.0.0", "INFO")
@@ -72,14 +73,17 @@ def info_of_6_2(call: Call, argv: list[bytes]) -> Reply:
     """
     if len(argv) > 2:
         raise SYNTAX_ERROR
-    return _reply(call, argv, [(title, _scripts_last(fields)) for title, fields in _older(call, argv)])
+    sections = [(title, lines_of(_scripts_last(fields))) for title, fields in _older(call, argv)]
+    return _reply(call, argv, sections)
 
 
-def _reply(call: Call, argv: list[bytes], sections: Sequence[tuple[str, Fields]]) -> Reply:
-    return Verbatim(text_of([*sections, *_sections_of_modules(call, argv)]))
+def _reply(call: Call, argv: list[bytes], sections: list[tuple[str, str]]) -> Reply:
+    if len(argv) > 1:
+        sections = [*sections, *_sections_of_modules(call, argv)]
+    return Verbatim(text_of(sections))
 
 
-def _sections_of_modules(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Fields]]:
+def _sections_of_modules(call: Call, argv: list[bytes]) -> Iterator[tuple[str, str]]:
     """The modules' own sections. `everything` and `modules` include them, but `all` does not."""
     wanted = {word.decode("utf-8", "replace").lower() for word in argv[1:]}
     for name, module in call.server.modules.loaded.items():
@@ -88,7 +92,8 @@ def _sections_of_modules(call: Call, argv: list[bytes]) -> Iterator[tuple[str, F
             continue
         for title, fields in module.info_sections().items():
             if wants_all or f"{name}_{title}" in wanted:
-                yield f"{name}_{title}", [(f"{name}_{field}", value) for field, value in fields.items()]
+                named = [(f"{name}_{field}", value) for field, value in fields.items()]
+                yield f"{name}_{title}", lines_of(named)
 
 
 def _scripts_last(fields: list[tuple[str, object]]) -> list[tuple[str, object]]:
@@ -104,7 +109,7 @@ def _older(call: Call, argv: list[bytes]) -> list[tuple[str, list[tuple[str, obj
     """The requested sections of INFO, without the fields that Redis added after this server's version."""
     newer = newer_than(call.server.version)
     return [
-        (title, [pair for pair in describe(call.server, facts) if not _is_of(pair[0], newer)])
+        (title, [pair for pair in fields_of(describe(call.server, facts)) if not _is_of(pair[0], newer)])
         for title, describe, facts in wanted_sections(call, argv)
         if title not in newer
     ]
@@ -114,16 +119,18 @@ def _is_of(field: str, names: frozenset[str]) -> bool:
     return field in names or field.startswith("listener")
 
 
-def wanted_names(argv: list[bytes]) -> set[str]:
+def wanted_names(argv: list[bytes]) -> Set[str]:
     """The section names that an INFO request asks for, in lower case, with groups such as `all` expanded."""
-    names = {word.decode("utf-8", "replace").lower() for word in argv[1:]} or {"default"}
+    if len(argv) == 1:
+        return _WITHOUT_ARGUMENTS
+    names = {word.decode("utf-8", "replace").lower() for word in argv[1:]}
     return names.union(*(_GROUPS.get(name, ()) for name in names))
 
 
 def wanted_sections(call: Call, argv: list[bytes]) -> Iterator[tuple[str, Section, Facts]]:
     """Yield a tuple for each section that the INFO request `argv` asks for.
 
-    It holds the section's title, the function that produces its fields, and the information about the server
+    It holds the section's title, the function that produces its lines, and the information about the server
     process (such as its id) to pass to that function.
     """
     wanted = wanted_names(argv)
@@ -139,12 +146,9 @@ def _sections_for(call: Call) -> dict[str, Section]:
     return {**SECTIONS, "Replication": partial(replication, announced=announced)}
 
 
-def text_of(sections: Sequence[tuple[str, Fields]]) -> bytes:
-    """The text of INFO for these sections, each given as a title and its fields."""
-    texts = [
-        f"# {title}\r\n" + "".join([f"{field}:{value}\r\n" for field, value in fields])
-        for title, fields in sections
-    ]
+def text_of(sections: Sequence[tuple[str, str]]) -> bytes:
+    """The text of INFO for these sections, each given as a title and its lines."""
+    texts = [f"# {title}\r\n{lines}" for title, lines in sections]
     return "\r\n".join(texts).encode("utf-8", "surrogateescape")
 
 
@@ -154,20 +158,20 @@ def info_with_additions(call: Call, argv: list[bytes]) -> Reply:
     return _reply(call, argv, newer_sections(call, wanted_names(argv)))
 
 
-def newer_sections(call: Call, wanted: set[str]) -> list[tuple[str, Fields]]:
-    """Title and fields of each requested INFO section. `wanted` has lower-case section or group names."""
+def newer_sections(call: Call, wanted: Set[str]) -> list[tuple[str, str]]:
+    """Title and lines of each requested INFO section. `wanted` has lower-case section or group names."""
     server = call.server
     layout = _layout(server.version)
     facts = server.host.information()
 
-    def following(title: str) -> Iterator[tuple[str, Fields]]:
+    def following(title: str) -> Iterator[tuple[str, str]]:
         for section in reversed(layout.sections):
             if section.after == title:
-                if wanted.intersection((section.title.lower().replace(" ", ""), *section.groups)):
-                    yield section.title, section.fields(server)
+                if not wanted.isdisjoint((section.title.lower().replace(" ", ""), *section.groups)):
+                    yield section.title, lines_of(section.fields(server))
                 yield from following(section.title)
 
-    sections: list[tuple[str, Fields]] = []
+    sections: list[tuple[str, str]] = []
     for title, describe in _sections_for(call).items():
         if title.lower() in wanted:
             sections.append((title, describe(server, facts)))
@@ -175,10 +179,10 @@ def newer_sections(call: Call, wanted: set[str]) -> list[tuple[str, Fields]]:
     return extended(server, sections)
 
 
-def extended(server: ServerState, sections: list[tuple[str, Fields]]) -> list[tuple[str, Fields]]:
+def extended(server: ServerState, sections: list[tuple[str, str]]) -> list[tuple[str, str]]:
     """Return `sections` with the INFO fields added by the server's emulated version."""
     layout = _layout(server.version)
-    return [(title, layout.extended(server, title, fields)) for title, fields in sections]
+    return [(title, lines_of(layout.extended(server, title, fields_of(lines)))) for title, lines in sections]
 
 
 @cache

@@ -1,7 +1,8 @@
-"""Types for the sections of INFO, and a list of the fields that older versions of Redis lack."""
+"""The fields of INFO as text and as pairs, and a list of the fields that older versions of Redis lack."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING
 
@@ -53,5 +54,20 @@ def newer_than(of: Version) -> frozenset[str]:
     return frozenset[str]().union(*(fields for since, fields in SINCE.items() if of < since))
 
 
-Section = Callable[["ServerState", Facts], Fields]
-"""A function that returns the fields of a section of INFO, in Redis's order."""
+Section = Callable[["ServerState", Facts], str]
+"""A function that returns the lines of a section of INFO, without the title.
+
+One format string takes a fraction of the time of a pair for each field, and health checks send INFO often.
+"""
+
+_LINE = re.compile(r"([^:]*):(.*?)\r\n", re.DOTALL)
+
+
+def lines_of(fields: Fields) -> str:
+    """A line `field:value` for each field."""
+    return "".join([f"{field}:{value}\r\n" for field, value in fields])
+
+
+def fields_of(lines: str) -> list[tuple[str, object]]:
+    """Split the lines of a section into fields, for the versions that add, change or drop some."""
+    return _LINE.findall(lines)

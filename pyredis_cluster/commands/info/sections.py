@@ -1,4 +1,4 @@
-"""The sections of INFO. Each function returns a section's fields in Redis's order."""
+"""The sections of INFO. Each function returns the text of a section's fields, in Redis's order."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.commands.info import memory as info_memory
 from pyredis_cluster.commands.info import statistics as info_statistics
-from pyredis_cluster.commands.info.fields import Facts, Fields, Section
+from pyredis_cluster.commands.info.fields import Facts, Section, lines_of
 from pyredis_cluster.execution.clients.announced_addresses import UNCHANGED, AnnouncedAddresses
 from pyredis_cluster.execution.clients.gate_bits import GATE_ASYNC_LOADING, GATE_LOADING
 from pyredis_cluster.execution.interfaces.replicas import is_replica
@@ -34,142 +34,167 @@ _NO_APPEND_ONLY_FILE = (
 )
 
 
-def server_(server: ServerState, facts: Facts) -> Fields:
-    """The fields of section Server."""
+def server_(server: ServerState, facts: Facts) -> str:
+    """The fields of section Server. As in Redis, `gcc_version` is 0.0.0 without a GNU compiler."""
     config = server.config
     uptime_s = (server.now_ms - server.started_ms) // 1000
-    yield "redis_version", server.service_release or config.release
-    yield "redis_git_sha1", "00000000"
-    yield "redis_git_dirty", 0
-    yield "redis_build_id", _build_id()
-    yield "redis_mode", config.mode
-    yield "os", facts.get("os", "")
-    yield "arch_bits", facts.get("arch_bits", 64)
-    yield "monotonic_clock", facts.get("monotonic_clock", "POSIX clock_gettime")
-    yield "multiplexing_api", facts.get("multiplexing_api", "")
-    yield "atomicvar_api", "none"
-    # Redis reports `gcc_version:0.0.0` if it was not built by a GNU compiler.
-    yield "gcc_version", "0.0.0"
-    yield "process_id", facts.get("process_id", 0)
-    yield "process_supervised", facts.get("process_supervised", "no")
-    yield "run_id", server.run_id
-    yield "tcp_port", facts.get("tcp_port", config.integer("port"))
-    yield "server_time_usec", (server.data_unix_ns or server.clock.unix_ns)() // 1000
-    yield "uptime_in_seconds", uptime_s
-    yield "uptime_in_days", uptime_s // _DAY_S
-    yield "hz", config.integer("hz")
-    yield "configured_hz", config.integer("hz")
-    yield "lru_clock", server.keyspace.now_ms // 1000 & ACCESS_CLOCK_MASK
-    yield "executable", facts.get("executable", "")
-    yield "config_file", config.config_file
-    yield "io_threads_active", 0
-    if "shutdown_in_milliseconds" in facts:
-        yield "shutdown_in_milliseconds", facts["shutdown_in_milliseconds"]
-    for field, value in facts.items():
-        if field.startswith("listener"):
-            yield field, value
+    hz = config.integer("hz")
+    return (
+        f"redis_version:{server.service_release or config.release}\r\n"
+        "redis_git_sha1:00000000\r\n"
+        "redis_git_dirty:0\r\n"
+        f"redis_build_id:{_build_id()}\r\n"
+        f"redis_mode:{config.mode}\r\n"
+        f"os:{facts.get('os', '')}\r\n"
+        f"arch_bits:{facts.get('arch_bits', 64)}\r\n"
+        f"monotonic_clock:{facts.get('monotonic_clock', 'POSIX clock_gettime')}\r\n"
+        f"multiplexing_api:{facts.get('multiplexing_api', '')}\r\n"
+        "atomicvar_api:none\r\n"
+        "gcc_version:0.0.0\r\n"
+        f"process_id:{facts.get('process_id', 0)}\r\n"
+        f"process_supervised:{facts.get('process_supervised', 'no')}\r\n"
+        f"run_id:{server.run_id}\r\n"
+        f"tcp_port:{facts.get('tcp_port') or config.integer('port')}\r\n"
+        f"server_time_usec:{(server.data_unix_ns or server.clock.unix_ns)() // 1000}\r\n"
+        f"uptime_in_seconds:{uptime_s}\r\n"
+        f"uptime_in_days:{uptime_s // _DAY_S}\r\n"
+        f"hz:{hz}\r\n"
+        f"configured_hz:{hz}\r\n"
+        f"lru_clock:{server.keyspace.now_ms // 1000 & ACCESS_CLOCK_MASK}\r\n"
+        f"executable:{facts.get('executable', '')}\r\n"
+        f"config_file:{config.config_file}\r\n"
+        "io_threads_active:0\r\n"
+        f"{_known(facts, 'shutdown_in_milliseconds', 'listener0', 'listener1', 'listener2')}"
+    )
 
 
-def clients(server: ServerState, facts: Facts) -> Fields:
+def _known(facts: Facts, *fields: str) -> str:
+    """The lines of those `fields` that have a value in `facts`."""
+    return "".join([f"{field}:{facts[field]}\r\n" for field in fields if field in facts])
+
+
+def clients(server: ServerState, facts: Facts) -> str:
     """The fields of section Clients."""
-    sessions = server.sessions.values()
+    replica_count = len(server.replicas) if server.replicas is not None else 0
     blocking = server.blocking
-    yield "connected_clients", len(sessions) - (len(server.replicas) if server.replicas is not None else 0)
-    yield "cluster_connections", facts.get("cluster_connections", 0)
-    yield "maxclients", server.config.integer("maxclients")
-    yield "client_recent_max_input_buffer", server.buffer_cron.recent.largest_input
-    yield "client_recent_max_output_buffer", server.buffer_cron.recent.largest_output
-    yield "blocked_clients", len(blocking.sessions) + server.pauses.postponed_count
-    yield "tracking_clients", len(server.tracking.clients) if server.tracking is not None else 0
-    yield "clients_in_timeout_table", blocking.timed_count
-    yield "total_blocking_keys", len(blocking.waiting)
-    yield "total_blocking_keys_on_nokey", blocking.needed_key_count
+    return (
+        f"connected_clients:{len(server.sessions) - replica_count}\r\n"
+        f"cluster_connections:{facts.get('cluster_connections', 0)}\r\n"
+        f"maxclients:{server.config.integer('maxclients')}\r\n"
+        f"client_recent_max_input_buffer:{server.buffer_cron.recent.largest_input}\r\n"
+        f"client_recent_max_output_buffer:{server.buffer_cron.recent.largest_output}\r\n"
+        f"blocked_clients:{len(blocking.sessions) + server.pauses.postponed_count}\r\n"
+        f"tracking_clients:{len(server.tracking.clients) if server.tracking is not None else 0}\r\n"
+        f"clients_in_timeout_table:{blocking.timed_count}\r\n"
+        f"total_blocking_keys:{len(blocking.waiting)}\r\n"
+        f"total_blocking_keys_on_nokey:{blocking.needed_key_count}\r\n"
+    )
 
 
-def persistence(server: ServerState, facts: Facts) -> Fields:
+def persistence(server: ServerState, facts: Facts) -> str:
     """The fields of section Persistence.
 
     The fields about copy-on-write are 0, because there is no child process whose memory could be counted.
     """
-    yield "loading", int(bool(server.gate & GATE_LOADING))
-    yield "async_loading", int(bool(server.gate & GATE_ASYNC_LOADING))
-    yield "current_cow_peak", 0
-    yield "current_cow_size", 0
-    yield "current_cow_size_age", 0
-    yield "current_fork_perc", facts.get("current_fork_perc", "0.00")
-    yield "current_save_keys_processed", facts.get("current_save_keys_processed", 0)
-    yield "current_save_keys_total", facts.get("current_save_keys_total", 0)
-    yield "rdb_changes_since_last_save", facts.get("rdb_changes_since_last_save", server.keyspace.dirty)
-    yield "rdb_bgsave_in_progress", facts.get("rdb_bgsave_in_progress", 0)
-    yield "rdb_last_save_time", facts.get("rdb_last_save_time", server.started_ms // 1000)
-    yield "rdb_last_bgsave_status", facts.get("rdb_last_bgsave_status", "ok")
-    yield "rdb_last_bgsave_time_sec", facts.get("rdb_last_bgsave_time_sec", -1)
-    yield "rdb_current_bgsave_time_sec", facts.get("rdb_current_bgsave_time_sec", -1)
-    yield "rdb_saves", server.statistics.rdb_saves
-    yield "rdb_last_cow_size", 0
-    yield "rdb_last_load_keys_expired", facts.get("rdb_last_load_keys_expired", 0)
-    yield "rdb_last_load_keys_loaded", facts.get("rdb_last_load_keys_loaded", 0)
-    yield from _NO_APPEND_ONLY_FILE if server.append_only is None else server.append_only.information()
-    for field, value in facts.items():
-        if field.startswith("loading_"):
-            yield field, value
+    append_only = _NO_APPEND_ONLY_FILE if server.append_only is None else server.append_only.information()
+    loading = ""
+    if "loading_start_time" in facts:
+        loading = lines_of(pair for pair in facts.items() if pair[0].startswith("loading_"))
+    return (
+        f"loading:{1 if server.gate & GATE_LOADING else 0}\r\n"
+        f"async_loading:{1 if server.gate & GATE_ASYNC_LOADING else 0}\r\n"
+        "current_cow_peak:0\r\n"
+        "current_cow_size:0\r\n"
+        "current_cow_size_age:0\r\n"
+        f"current_fork_perc:{facts.get('current_fork_perc', '0.00')}\r\n"
+        f"current_save_keys_processed:{facts.get('current_save_keys_processed', 0)}\r\n"
+        f"current_save_keys_total:{facts.get('current_save_keys_total', 0)}\r\n"
+        f"rdb_changes_since_last_save:{facts.get('rdb_changes_since_last_save', server.keyspace.dirty)}\r\n"
+        f"rdb_bgsave_in_progress:{facts.get('rdb_bgsave_in_progress', 0)}\r\n"
+        f"rdb_last_save_time:{facts.get('rdb_last_save_time', server.started_ms // 1000)}\r\n"
+        f"rdb_last_bgsave_status:{facts.get('rdb_last_bgsave_status', 'ok')}\r\n"
+        f"rdb_last_bgsave_time_sec:{facts.get('rdb_last_bgsave_time_sec', -1)}\r\n"
+        f"rdb_current_bgsave_time_sec:{facts.get('rdb_current_bgsave_time_sec', -1)}\r\n"
+        f"rdb_saves:{server.statistics.rdb_saves}\r\n"
+        "rdb_last_cow_size:0\r\n"
+        f"rdb_last_load_keys_expired:{facts.get('rdb_last_load_keys_expired', 0)}\r\n"
+        f"rdb_last_load_keys_loaded:{facts.get('rdb_last_load_keys_loaded', 0)}\r\n"
+        f"{lines_of(append_only)}"
+        f"{loading}"
+    )
 
 
-def replication(server: ServerState, facts: Facts, announced: AnnouncedAddresses = UNCHANGED) -> Fields:
+def replication(server: ServerState, facts: Facts, announced: AnnouncedAddresses = UNCHANGED) -> str:
     """The fields of section Replication. `announced` translates the addresses for the client."""
-    config = server.config
     state = server.replication
     roles = server.replication_roles
-    replicas = server.replicas
-    now_ms = server.now_ms
-    yield "role", "slave" if is_replica(server) else "master"
-    if roles is not None and roles.primary is not None:
-        host, port = announced.of(*roles.primary)
-        yield from dict(roles.info(), master_host=host, master_port=port).items()
-    yield "connected_slaves", len(replicas) if replicas is not None else 0
+    backlog = state.backlog
+    return (
+        f"role:{'slave' if is_replica(server) else 'master'}\r\n"
+        f"{_primary(server, announced)}"
+        f"{_replicas(server, announced)}"
+        f"master_failover_state:{roles.failover_state if roles is not None else 'no-failover'}\r\n"
+        f"master_replid:{state.replid}\r\n"
+        f"master_replid2:{state.second_replid}\r\n"
+        f"master_repl_offset:{state.offset}\r\n"
+        f"second_repl_offset:{state.second_offset}\r\n"
+        f"repl_backlog_active:{int(backlog is not None)}\r\n"
+        f"repl_backlog_size:{server.config.integer('repl-backlog-size')}\r\n"
+        f"repl_backlog_first_byte_offset:{backlog.first_offset if backlog is not None else 0}\r\n"
+        f"repl_backlog_histlen:{backlog.length if backlog is not None else 0}\r\n"
+    )
+
+
+def _primary(server: ServerState, announced: AnnouncedAddresses) -> str:
+    """The fields about a replica's link to its primary."""
+    roles = server.replication_roles
+    if roles is None or roles.primary is None:
+        return ""
+    host, port = announced.of(*roles.primary)
+    return lines_of(dict(roles.info(), master_host=host, master_port=port).items())
+
+
+def _replicas(server: ServerState, announced: AnnouncedAddresses) -> str:
+    """The fields about the server's replicas."""
+    config, replicas = server.config, server.replicas
+    text = f"connected_slaves:{len(replicas) if replicas is not None else 0}\r\n"
     if config.integer("min-replicas-to-write") and config.integer("min-replicas-max-lag"):
-        yield "min_slaves_good_slaves", replicas.good_count if replicas is not None else 0
+        text += f"min_slaves_good_slaves:{replicas.good_count if replicas is not None else 0}\r\n"
     for number, replica in enumerate(replicas or ()):
         host, port = announced.of(replica.shown_host, replica.listening_port)
-        yield (
-            f"slave{number}",
-            f"ip={host},port={port},state={replica.shown_state},"
-            f"offset={replica.ack_offset},lag={replica.lag_s(now_ms)}",
+        text += (
+            f"slave{number}:ip={host},port={port},state={replica.shown_state},"
+            f"offset={replica.ack_offset},lag={replica.lag_s(server.now_ms)}\r\n"
         )
-    yield "master_failover_state", roles.failover_state if roles is not None else "no-failover"
-    yield "master_replid", state.replid
-    yield "master_replid2", state.second_replid
-    yield "master_repl_offset", state.offset
-    yield "second_repl_offset", state.second_offset
-    backlog = state.backlog
-    yield "repl_backlog_active", int(backlog is not None)
-    yield "repl_backlog_size", config.integer("repl-backlog-size")
-    yield "repl_backlog_first_byte_offset", backlog.first_offset if backlog is not None else 0
-    yield "repl_backlog_histlen", backlog.length if backlog is not None else 0
+    return text
 
 
-def cpu(server: ServerState, facts: Facts) -> Fields:
+def cpu(server: ServerState, facts: Facts) -> str:
     """The fields of section CPU.
 
     Those about the main thread are left out on platforms that do not measure its CPU time.
     """
-    for field in ("used_cpu_sys", "used_cpu_user", "used_cpu_sys_children", "used_cpu_user_children"):
-        yield field, facts.get(field, "0.000000")
-    for field in ("used_cpu_sys_main_thread", "used_cpu_user_main_thread"):
-        if field in facts:
-            yield field, facts[field]
+    return (
+        f"used_cpu_sys:{facts.get('used_cpu_sys', '0.000000')}\r\n"
+        f"used_cpu_user:{facts.get('used_cpu_user', '0.000000')}\r\n"
+        f"used_cpu_sys_children:{facts.get('used_cpu_sys_children', '0.000000')}\r\n"
+        f"used_cpu_user_children:{facts.get('used_cpu_user_children', '0.000000')}\r\n"
+        f"{_known(facts, 'used_cpu_sys_main_thread', 'used_cpu_user_main_thread')}"
+    )
 
 
-def modules(server: ServerState, facts: Facts) -> Fields:
+def modules(server: ServerState, facts: Facts) -> str:
     """The fields of section Modules: a line for each module."""
+    unused = "api=1,filters=0,usedby=[],using=[]"
+    text = ""
     for each in server.modules.loaded.values():
-        unused = "api=1,filters=0,usedby=[],using=[]"
-        yield "module", f"name={each.name},ver={each.version},{unused},options=[{each.options}]"
+        text += f"module:name={each.name},ver={each.version},{unused},options=[{each.options}]\r\n"
+    return text
 
 
-def cluster(server: ServerState, facts: Facts) -> Fields:
+def cluster(server: ServerState, facts: Facts) -> str:
     """The fields of section Cluster."""
-    yield "cluster_enabled", int(server.config.flag("cluster-enabled"))
+    return f"cluster_enabled:{int(server.config.flag('cluster-enabled'))}\r\n"
 
 
 SECTIONS: dict[str, Section] = {

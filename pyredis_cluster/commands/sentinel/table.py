@@ -8,6 +8,7 @@ from types import MappingProxyType
 from typing import Final
 
 from pyredis_cluster.commands.info.command import text_of
+from pyredis_cluster.commands.info.fields import lines_of
 from pyredis_cluster.commands.info.sections import SECTIONS
 from pyredis_cluster.commands.registry import COMMANDS
 from pyredis_cluster.commands.sentinel import changes as sentinel_changes
@@ -53,7 +54,7 @@ def info(call: Call, argv: list[bytes]) -> Reply:
     facts = server.host.information()
     sections = [(title, SECTIONS[title](server, facts)) for title in _SECTIONS if title.lower() in wanted]
     if "sentinel" in wanted:
-        sections.append(("Sentinel", _fields(call)))
+        sections.append(("Sentinel", lines_of(_fields(call))))
     if server.version > DEFAULT:
         from pyredis_cluster.commands.info.command import extended
 

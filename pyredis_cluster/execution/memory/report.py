@@ -7,7 +7,7 @@ only in `rss`, the memory of the whole process, and in the fragmentation, which 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING
@@ -21,6 +21,7 @@ from pyredis_cluster.keyspace.types.sizes import (
     OBJECT_BYTES,
     SLOT_ENTRY_BYTES,
     string_bytes,
+    strings_bytes,
     table_bytes,
 )
 
@@ -65,15 +66,10 @@ class MemoryReport:
     clients: int
     cluster_links: int
     key_count: int
-    replication: ReplicationMemory = field(default_factory=ReplicationMemory)
-    databases: dict[int, DatabaseOverhead] = field(default_factory=dict)
-
-    @property
-    def overhead(self) -> int:
-        """The memory for everything but data: the empty server, clients, replication, and tables of keys."""
-        tables = sum(each.total for each in self.databases.values())
-        replication = self.replication.backlog + self.replication.replicas
-        return self.startup + self.clients + self.cluster_links + replication + tables
+    replication: ReplicationMemory
+    databases: dict[int, DatabaseOverhead]
+    overhead: int
+    """The memory for everything but data: the empty server, clients, replication, and tables of keys."""
 
     @property
     def dataset(self) -> int:
@@ -108,32 +104,45 @@ class MemoryReport:
 
 def look(server: ServerState, facts: Mapping[str, str]) -> MemoryReport:
     """Measure a server's memory use. `facts` is the result of `Host.information`. O(databases)."""
-    used = used_bytes(server)
+    clients, replication = client_bytes(server), replication_memory(server)
+    base = _base_bytes(clients, replication)
+    filled = [database for database in server.keyspace.databases if database.values]
+    tables = {database.index: _overhead(database) for database in filled}
+    used = base + _data_bytes(server, filled)
     if used > server.peak_memory:
         server.peak_memory, server.peak_memory_ms = used, server.now_ms
+    cluster_links = int(facts.get("mem_cluster_links", 0))
     return MemoryReport(
         used=used,
         peak=server.peak_memory,
         rss=int(facts.get("used_memory_rss", used)),
         startup=STARTUP_BYTES,
-        clients=client_bytes(server),
-        cluster_links=int(facts.get("mem_cluster_links", 0)),
-        key_count=server.keyspace.key_count(),
-        replication=replication_memory(server),
-        databases={each.index: _overhead(each) for each in server.keyspace.databases if each.values},
+        clients=clients,
+        cluster_links=cluster_links,
+        key_count=sum([len(database.values) for database in filled]),
+        replication=replication,
+        databases=tables,
+        overhead=base + cluster_links + sum([each.total for each in tables.values()]),
     )
 
 
 def used_bytes(server: ServerState) -> int:
     """`used_memory`: exact if there is a memory limit, else an estimate from a sample of values."""
-    replication = replication_memory(server)
-    base = STARTUP_BYTES + client_bytes(server) + replication.backlog + replication.replicas
+    filled = [database for database in server.keyspace.databases if database.values]
+    return _base_bytes(client_bytes(server), replication_memory(server)) + _data_bytes(server, filled)
+
+
+def _base_bytes(clients: int, replication: ReplicationMemory) -> int:
+    """The memory of a server without keys, whose clients need `clients` bytes."""
+    return STARTUP_BYTES + clients + replication.backlog + replication.replicas
+
+
+def _data_bytes(server: ServerState, filled: list[Database]) -> int:
+    """The memory of the keys, values and tables of the databases that are `filled` with keys."""
     ledger = server.keyspace.ledger
     if ledger is not None:
-        return base + ledger.total
-    databases = [database for database in server.keyspace.databases if database.values]
-    data = sum(_overhead(database).total + _sampled_bytes(database) for database in databases)
-    return base + data
+        return ledger.total
+    return sum([_overhead(database).total + _sampled_bytes(database) for database in filled])
 
 
 def key_bytes(database: Database, key: bytes, samples: int) -> int | None:
@@ -166,12 +175,12 @@ def _allocated(size: int) -> int:
 def _sampled_bytes(database: Database) -> int:
     """The size of all keys and values, estimated from the oldest and the newest ones; exact for few keys."""
     items = database.values.items()
-    sampled = list(islice(items, _SAMPLED_KEYS))
+    sampled = dict(islice(items, _SAMPLED_KEYS))
     if len(items) > _SAMPLED_KEYS:
         newest = chain.from_iterable(reversed(each.items()) for each in reversed(dicts_of(database.values)))
-        sampled += islice(newest, min(_SAMPLED_KEYS, len(items) - _SAMPLED_KEYS))
-    total = sum(value.memory_bytes() - OBJECT_BYTES + string_bytes(key) for key, value in sampled)
-    return total * len(items) // len(sampled)
+        sampled.update(islice(newest, min(_SAMPLED_KEYS, len(items) - _SAMPLED_KEYS)))
+    value_bytes = sum([value.memory_bytes() for value in sampled.values()]) - OBJECT_BYTES * len(sampled)
+    return (strings_bytes(sampled) + value_bytes) * len(items) // len(sampled)
 
 
 def _overhead(database: Database) -> DatabaseOverhead:

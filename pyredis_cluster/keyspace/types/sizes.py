@@ -6,6 +6,7 @@ Sources: `dict.h` and `sds.h` of Redis 7.2; jemalloc's size classes.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 
 from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entries_bytes
 
@@ -47,7 +48,16 @@ def table_bytes(count: int) -> int:
 
 def string_bytes(data: bytes) -> int:
     """Bytes of a string in Redis: its own header, the data and a terminator, but no object header."""
-    length = len(data)
+    return _string_bytes(len(data))
+
+
+def strings_bytes(strings: Iterable[bytes]) -> int:
+    """The sum of `string_bytes` for all `strings`. O(n)."""
+    return sum(map(_string_bytes, map(len, strings)))
+
+
+@lru_cache(maxsize=1024)
+def _string_bytes(length: int) -> int:
     return allocated_bytes(
         length + 1 + (1 if length < 32 else 3 if length < 256 else 5 if length < 65536 else 9)
     )

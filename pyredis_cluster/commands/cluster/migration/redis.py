@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import chain
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.commands.cluster.migration.shared import FLAGS, REDIS, figure, migrations_of
 from pyredis_cluster.commands.info.additions import InfoAdditions
@@ -149,6 +149,6 @@ def _with_export_as_replicas(server: ServerState, fields: Fields) -> Fields:
     added = figure(server, "exports") + figure(server, "snapshots")
     for name, value in fields:
         if name == "connected_slaves":
-            yield name, cast(int, value) + added
+            yield name, int(str(value)) + added
         else:
             yield name, value
