@@ -1,14 +1,23 @@
-"""`python -m tests.support.command_index` writes `pyredis_cluster/commands/index.py`."""
+"""`python -m tests.support.command_index` writes the generated files of `pyredis_cluster/commands/`.
+
+They are `index.py` and `server/default_descriptions.py`.
+"""
 
 import inspect
+import subprocess
+import sys
 import textwrap
 from importlib import import_module
+from pathlib import Path
 from pkgutil import walk_packages
 from unittest.mock import patch
 
 from pyredis_cluster import commands
 from pyredis_cluster.commands.info.additions import InfoAdditions
+from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.execution.declarations.describe import describe
 from pyredis_cluster.execution.declarations.group import Group
+from pyredis_cluster.protocol.reply import encode
 from pyredis_cluster.version import DEFAULT, has
 
 ON_REQUEST = ("clients.maintenance", "fault", "sentinel")
@@ -22,6 +31,18 @@ MODULES: Final = {
 '''
 TAIL = '''}
 """Each module with declarations, and the commands of the default version to which it contributes."""
+'''
+DESCRIPTIONS_HEAD = '''\
+"""The reply to COMMAND for the default commands. Written by `python -m tests.support.command_index`."""
+
+# ruff: noqa: E501
+
+from typing import Final
+
+REPLIES: Final = {
+'''
+DESCRIPTIONS_TAIL = '''}
+"""The encoded reply by protocol version. Each tab and each line break stands for CRLF."""
 '''
 
 
@@ -63,7 +84,26 @@ def index_text():
     return HEAD + "".join(entries) + TAIL
 
 
+def descriptions_text():
+    """The source of the reply to COMMAND, with a line for each command."""
+    entries = []
+    for resp in (2, 3):
+        lines = [b"*%d\r\n" % len(COMMANDS), *[encode(describe(each), resp) for each in COMMANDS.values()]]
+        text = "".join(
+            line.decode("ascii").removesuffix("\r\n").replace("\r\n", "\t") + "\n" for line in lines
+        )
+        entries.append(f'    {resp}: rb"""{text}""",\n')
+    return DESCRIPTIONS_HEAD + "".join(entries) + DESCRIPTIONS_TAIL
+
+
+def write(name, text):
+    Path(commands.__path__[0], name).write_text(text, encoding="utf-8", newline="\n")
+
+
 if __name__ == "__main__":
-    text = index_text()
-    with open(f"{commands.__path__[0]}/index.py", "w", encoding="utf-8", newline="\n") as file:
-        file.write(text)
+    if sys.argv[1:] == ["descriptions"]:
+        write("server/default_descriptions.py", descriptions_text())
+    else:
+        write("index.py", index_text())
+        # Only a new process sees the commands of the new index.
+        subprocess.run([sys.executable, "-m", __spec__.name, "descriptions"], check=True)

@@ -9,6 +9,7 @@ import pytest
 from pyredis_cluster.commands import index, registry
 from pyredis_cluster.commands.index import MODULES
 from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.commands.server.command import _described
 from pyredis_cluster.execution.table import CommandTable
 
 
@@ -22,6 +23,28 @@ def run(script):
 def test_the_index_agrees_with_the_declarations():
     wanted = run("from tests.support.command_index import index_text; print(index_text())")
     assert inspect.getsource(index).split() == wanted, "run python -m tests.support.command_index"
+
+
+@pytest.mark.slow
+def test_the_generated_reply_to_command_agrees_with_the_declarations():
+    # The order of subcommands depends on that of imports, so this needs a new process.
+    agreements = run("""
+from pyredis_cluster.commands.registry import COMMANDS
+from pyredis_cluster.commands.server.command import _described
+from pyredis_cluster.execution.table import CommandTable
+
+generated, declared = CommandTable(COMMANDS), CommandTable(dict(COMMANDS))
+print(*[_described(generated, resp) == _described(declared, resp) for resp in (2, 3)])
+""")
+    assert agreements == ["True", "True"], "run python -m tests.support.command_index"
+
+
+@pytest.mark.parametrize("new_name", [b"fetch", b""])
+def test_the_reply_to_command_follows_renamed_commands(new_name):
+    table, declared = CommandTable(COMMANDS), CommandTable(dict(COMMANDS))
+    table.rename(b"GET", new_name)
+    declared.rename(b"GET", new_name)
+    assert _described(table, 2) == _described(declared, 2) != _described(CommandTable(COMMANDS), 2)
 
 
 def test_the_index_has_every_command_once():
@@ -55,6 +78,22 @@ async def main():
 asyncio.run(main())
 """)
     assert sorted(imported) == ["info.command", "strings.values"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "most_modules"), [("Server", 345), ("Cluster", 445)])
+def test_a_first_client_needs_a_limited_number_of_modules(kind, most_modules):
+    """Each module delays the first test of a run. Import those that it does not need at their first use."""
+    imported = run(f"""
+import sys
+from pyredis_cluster import {kind}
+
+with {kind}() as servers:
+    servers.client().set("key", "value")
+print(*[name for name in sys.modules if name.startswith("pyredis_cluster.")])
+""")
+    assert "pyredis_cluster.commands.geo" not in imported
+    assert len(imported) <= most_modules
 
 
 def test_settings_and_names_apply_to_commands_that_are_used_later():
