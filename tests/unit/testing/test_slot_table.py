@@ -37,6 +37,15 @@ def requests_for_slots(cluster):
     return sum(map(int, re.findall(rb"cluster\|slots:calls=(\d+)", stats)))
 
 
+def let_nodes_agree(cluster):
+    for _ in range(60):
+        first, *others = (node.run("CLUSTER", "SLOTS") for node in cluster.nodes)
+        if all(other == first for other in others):
+            return
+        cluster.clock.advance(1)
+    pytest.fail("the nodes still have different views")
+
+
 CHANGES = {
     "none": lambda cluster: None,
     "failover": lambda cluster: cluster.fail_over(cluster.replicas_for("key")[0]),
@@ -48,6 +57,7 @@ CHANGES = {
 def test_a_new_client_has_the_table_of_a_plain_one(redis_cluster, change):
     redis_cluster.client().close()
     CHANGES[change](redis_cluster)
+    let_nodes_agree(redis_cluster)  # The two clients may ask different nodes.
     before = requests_for_slots(redis_cluster)
     client = redis_cluster.client()
     assert requests_for_slots(redis_cluster) == before + 1
