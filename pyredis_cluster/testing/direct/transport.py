@@ -73,15 +73,11 @@ class PipeTransport(asyncio.Transport):
     def write(self, data: bytes | bytearray | memoryview) -> None:
         if self._is_closing:
             return
-        if self.has_room(len(data)):
+        if not self._unsent and len(data) <= self._end.room_bytes:
             self._end.write(bytes(data))
         else:
             self._unsent += data
             self._flush()
-
-    def has_room(self, size: int) -> bool:
-        """Whether a write of this size would go straight into the pipe."""
-        return not (self._is_closing or self._unsent) and size <= self._end.room_bytes
 
     def _flush(self) -> None:
         """Move unsent data into the pipe, and pause or resume the protocol according to the rest."""

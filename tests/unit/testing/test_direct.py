@@ -296,6 +296,23 @@ async def test_an_asynchronous_write_times_out_in_the_same_way(async_redis_serve
             await client.set("key", bytes(10_000_000))
 
 
+async def test_a_cancellation_during_a_write_has_the_same_effect_as_over_tcp(async_redis_server):
+    """Before Python 3.12, redis-py can lose such a cancellation. A user's test must show that."""
+
+    async def is_cancelled(client):
+        async with client:
+            await client.ping()
+            task = asyncio.create_task(client.ping())
+            await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+            return task.cancelled()
+
+    direct = async_redis_server.client(socket_timeout=5)
+    tcp = redis.asyncio.Redis(port=async_redis_server.port, socket_timeout=5)
+    assert await is_cancelled(direct) == await is_cancelled(tcp)
+
+
 async def test_large_values_pass_an_asynchronous_client_in_both_directions(async_redis_server):
     value = os.urandom(5_000_000)
     async with async_redis_server.client() as client:
