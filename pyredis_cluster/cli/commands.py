@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -31,10 +31,11 @@ from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
+    from pyredis_cluster.cli.up.home import Choice
 
 _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
-    *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms"),
+    *("master_name", "sentinel_port", "sentinel_password", "quorum", "down_after_ms", "cluster_port"),
 )
 """The options that `up` has gained since the first release with --detach."""
 
@@ -45,11 +46,21 @@ def program() -> None:
 
 
 class _KeepsWords(GroupedCommand):
-    """A subcommand whose function gets all its arguments, as they were given, in its argument `words`."""
+    """A subcommand whose function gets all its arguments, as they were given, in its argument `words`.
+
+    It also parses `-d`. Click would find that flag inside the value of a directive, such as `-password`.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         ctx.params["words"] = list(args)
-        return super().parse_args(ctx, args)
+        others = super().parse_args(ctx, args)
+        ctx.args = []
+        for previous, word in zip(["", *others], others, strict=False):
+            if word == "-d" and not previous.startswith("--"):
+                ctx.params["detach"] = True
+            else:
+                ctx.args.append(word)
+        return ctx.args
 
 
 @program.command(
@@ -73,6 +84,7 @@ class _KeepsWords(GroupedCommand):
 @grouped_option(
     "--detach",
     heading=Heading.COMMON,
+    short_flag="-d",
     is_flag=True,
     help="Run in the background, and return once the nodes are ready. Stop them with `down`.",
 )
@@ -81,8 +93,8 @@ class _KeepsWords(GroupedCommand):
     heading=Heading.COMMON,
     default="",
     metavar="NAME",
-    help="Give the cluster a name when using --detach, so that `down` and `status` can find it from any"
-    " directory.",
+    help="Give the cluster a name when using --detach, so that several can run side by side. `down`,"
+    " `logs` and `status` find it from any directory.",
 )
 @grouped_option(
     "--end-with-parent",
@@ -142,18 +154,52 @@ def _parent_pid(*, detach: bool) -> int:
     return os.getppid()
 
 
+def _choice_options(function: Callable[..., int]) -> Callable[..., int]:
+    """Add the ways to choose a detached cluster to a command. `_choice` reads them."""
+    function = click.option(
+        "--dir", "directory", metavar="DIR", help="Choose the cluster that was started with this --dir."
+    )(function)
+    function = click.option("--name", metavar="NAME", help="The same as the argument NAME.")(function)
+    return click.argument("argument", required=False, metavar="[NAME]")(function)
+
+
+def _choice(argument: str | None, name: str | None, directory: str | None) -> Choice:
+    """The detached cluster that the command line means. Raises click.UsageError."""
+    from pyredis_cluster.cli.up.home import Choice
+
+    if sum(each is not None for each in (argument, name, directory)) > 1:
+        raise click.UsageError("Give only one of NAME, --name and --dir.")
+    if "" in (name, directory):  # An unset variable in a script must not choose another cluster.
+        raise click.UsageError("--name and --dir need a value that is not empty.")
+    return Choice(argument or name or "", directory or "")
+
+
 @program.command()
-@click.argument("name", default="", metavar="[NAME]")
-def down(name: str) -> int:
+@_choice_options
+def down(argument: str | None, name: str | None, directory: str | None) -> int:
     """Stop a cluster that was started with `up --detach`.
 
-    Without NAME, stops the cluster that was started from the current directory. If you started it with
+    By default, stops the cluster that was started from the current directory. If you started it with
     `up --dir`, its data is saved first, and the exit code is 1 if that fails. The exit code is 0 if no
     cluster is running.
     """
     from pyredis_cluster.cli.up import detaching
 
-    return detaching.down(name)
+    return detaching.down(_choice(argument, name, directory))
+
+
+@program.command()
+@_choice_options
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the cluster stops.")
+def logs(argument: str | None, name: str | None, directory: str | None, follow: bool) -> int:
+    """Show the events and logs of a cluster that was started with `up --detach`.
+
+    By default, shows the cluster that was started from the current directory.
+    """
+    from pyredis_cluster.cli.up.detached_logs import show_logs
+
+    show_logs(_choice(argument, name, directory), follow=follow)
+    return 0
 
 
 class _WithCommand(GroupedCommand):

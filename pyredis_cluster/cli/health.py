@@ -51,7 +51,7 @@ def check(processes: Mapping[int, Sequence[str]]) -> int:
     oldest = min(processes)
     access = _access(oldest, processes[oldest])
     if not access.has_sentinels:
-        ports = [port for port in ports if port - BUS_PORT_OFFSET not in ports]
+        ports = [port for port in ports if port - access.bus_offset not in ports]
     problems = [f"port {port}: {problem}" for port in ports if (problem := _problem(port, access))]
     print("\n".join(problems) or f"ports that serve: {', '.join(map(str, ports))}")
     return 1 if problems else 0
@@ -91,6 +91,7 @@ class _Access(NamedTuple):
     tls: TlsOptions | None = None
     tls_port: int = 0
     has_sentinels: bool = False
+    bus_offset: int = BUS_PORT_OFFSET
 
 
 def _access(process_id: int, arguments: Sequence[str]) -> _Access:
@@ -135,7 +136,13 @@ def _access(process_id: int, arguments: Sequence[str]) -> _Access:
         host = with_bind_of_file(options).host
         tls = _tls_of(config) if options.tls else None
         has_sentinels = bool(given["sentinels"] or options.shape.sentinels)
-        return _Access(host, login_for(config, _COMMANDS), tls, has_sentinels=has_sentinels)
+        shape = options.shape
+        if last is None and given["port"]:
+            shape = replace(
+                shape, port=given["port"], endpoint=given["endpoint"], cluster_port=given["cluster_port"]
+            )
+        login = login_for(config, _COMMANDS)
+        return _Access(host, login, tls, has_sentinels=has_sentinels, bus_offset=shape.bus_offset)
     return _Access()
 
 

@@ -14,6 +14,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
+
 _TOOL_LIMIT_S = 3.0
 _OWN_PROGRAMS = ("pyredis-cluster", "pyredis_cluster")
 _NODE_PROGRAM = "pyredis_cluster.cli.up.node"
@@ -46,15 +48,18 @@ def taken(address: str, ports: Iterable[int]) -> list[int]:
 
 
 def describe_taken(
-    ports: Iterable[int], bus_ports: range | tuple[()] = (), address: str = "127.0.0.1"
+    ports: Iterable[int],
+    bus_ports: range | tuple[()] = (),
+    address: str = "127.0.0.1",
+    bus_offset: int = BUS_PORT_OFFSET,
 ) -> str:
     """Explain for each port why a server cannot listen on it, and what to do about that.
 
-    `bus_ports` are the ports of the cluster bus among `ports`.
+    `bus_ports` are the ports of the cluster bus among `ports`, each `bus_offset` above its node's port.
     """
     lines = []
     for port in ports:
-        what = f"Port {port}" + (f" (the bus of node {port - 10000})" if port in bus_ports else "")
+        what = f"Port {port}" + (f" (the bus of node {port - bus_offset})" if port in bus_ports else "")
         if _error_of(address, port) == errno.EACCES:
             lines.append(f"{what} cannot be used: access denied.")
             if sys.platform == "win32":

@@ -43,6 +43,7 @@ Usage: pyredis-cluster [/path/to/redis.conf] [options] [-]
 Subcommands:
        up       Start a local cluster, or a primary with replicas and sentinels.
        down     Stop the servers that `up --detach` started.
+       logs     Show what those servers have logged.
        run      Run a command, such as a test suite, with a temporary cluster.
        status   Show the nodes, their roles and their health.
        cluster  Create, check, reshard or repair a cluster, like redis-cli --cluster.

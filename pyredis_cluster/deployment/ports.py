@@ -31,10 +31,17 @@ class PortReservation:
     """
 
     def __init__(
-        self, count: int, *, with_bus: bool = False, among: range = PORTS, in_order: bool = False
+        self,
+        count: int,
+        *,
+        with_bus: bool = False,
+        among: range = PORTS,
+        in_order: bool = False,
+        bus_offset: int = BUS_PORT_OFFSET,
     ) -> None:
         self.ports: list[int] = []
         self._holders = contextlib.ExitStack()
+        self._bus_offset = bus_offset
         # The module's own generator belongs to the user, who may have seeded it.
         start = 0 if in_order else random.SystemRandom().randrange(len(among))
         for at in range(len(among)):
@@ -53,7 +60,7 @@ class PortReservation:
 
     def _take(self, port: int, with_bus: bool) -> bool:
         with contextlib.ExitStack() as holders:
-            for number in (port, port + BUS_PORT_OFFSET) if with_bus else (port,):
+            for number in (port, port + self._bus_offset) if with_bus else (port,):
                 try:
                     holders.enter_context(_bound(number, socket.SOCK_DGRAM))
                     _bound(number, socket.SOCK_STREAM).close()

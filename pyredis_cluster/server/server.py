@@ -634,6 +634,10 @@ def _faults(state: ServerState, network: FaultyNetwork) -> Faults:
     from pyredis_cluster.execution.faults.replies import Faults
     from pyredis_cluster.server.faults.network import WireFault
 
+    def bus_port_of(host: str, port: int) -> int | None:
+        return None if state.cluster is None else state.cluster.bus_port_of(host, port)
+
+    network.bus_port_of = bus_port_of
     return Faults(state, partial(WireFault, network), network.drop)
 
 

@@ -96,6 +96,11 @@ def test_every_program_and_subcommand_has_a_test():
     assert not {f"test_{name.replace('-', '_')}" for name in names} - globals().keys()
 
 
+def test_logs(detached):
+    run(f"pyredis-cli -p {detached} shutdown nosave")
+    assert "User requested shutdown" in run("pyredis-cluster logs")
+
+
 def test_pyredis_cluster(tmp_path):
     port = free_port()
     server = Program("server", (str(SCRIPTS / "pyredis-cluster"), "--bind", "127.0.0.1"), "7.2")

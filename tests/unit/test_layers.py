@@ -131,6 +131,7 @@ UP_ROOMS = (
     ("with_page",),
     ("hosting",),
     ("own_ports",),
+    ("detached_logs",),
     ("detaching",),
     ("processes",),
     ("launch",),

@@ -25,7 +25,6 @@ from pyredis_cluster.cli.up.shape import (
     remembered,
 )
 from pyredis_cluster.deployment.seed.choices import LoadChoices
-from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES, with_nearest
 
 AUTO: Final = "auto"
@@ -34,7 +33,10 @@ WITH_DIRECTIVES: Final = {"ignore_unknown_options": True, "allow_extra_args": Tr
 """The settings of a click command that takes `--DIRECTIVE VALUE`."""
 
 _REPLICAS_OF_A_CLUSTER, _REPLICAS_OF_A_GROUP = 1, 2
-_SHAPE_OPTIONS = {"primaries", "replicas", "sentinels", "sentinel_port", "standalone", "endpoint", "hosted"}
+_SHAPE_OPTIONS = {
+    *("primaries", "replicas", "sentinels", "standalone", "endpoint", "hosted"),
+    *("sentinel_port", "cluster_port"),
+}
 _MASTER_NAME = re.compile(r"""[^\s,'"\\]+""")
 """Sentinels write the name without quotes in their files, and between commas in their messages."""
 
@@ -157,8 +159,15 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
             metavar="PORT|auto",
             default=default_port,
             show_default=True,
-            help="Port of the first node. The other nodes use consecutive ports. Each node's cluster bus"
-            " port is its client port plus 10000. `auto` finds free ports.",
+            help="Port of the first node. The other nodes use consecutive ports. `auto` finds free ports.",
+        ),
+        grouped_option(
+            "--cluster-port",
+            heading=Heading.NETWORK,
+            metavar="PORT",
+            type=click.IntRange(1, HIGHEST_PORT),
+            help="Cluster bus port of the first node. The other nodes use consecutive ports.  [default: each"
+            " node's client port plus 10000]",
         ),
         grouped_option(
             "--bind",
@@ -341,6 +350,7 @@ def _shape(values: dict[str, Any], given: set[str]) -> Shape:
         standalone,
         values["endpoint"],
         sentinel_port=values["sentinel_port"],
+        cluster_port=values["cluster_port"],
     )
 
 
@@ -436,12 +446,38 @@ def _placed(
     if before is not None:
         compared = _SHAPE_OPTIONS | {"port"} if wanted.port else _SHAPE_OPTIONS
         return as_before(wanted, before.shape, given & compared)
+    if wanted.cluster_port and not wanted.is_cluster:
+        raise click.UsageError("--cluster-port needs a cluster: other servers have no cluster bus.")
+    if wanted.cluster_port and wanted.bus_ports[-1] > HIGHEST_PORT:
+        count = wanted.server_count
+        raise click.BadParameter(
+            f"too high for {count} nodes: give {HIGHEST_PORT + 1 - count} or less",
+            param_hint="--cluster-port",
+        )
     if not wanted.port:
         from pyredis_cluster.cli.up.free_ports import first_free
 
         reservation = held.enter_context(contextlib.closing(first_free(wanted, at_random=at_random)))
         return replace(wanted, port=min(reservation.ports))
-    highest = wanted.consecutive_ports[-1] + (BUS_PORT_OFFSET if wanted.is_cluster else 0)
-    if highest > HIGHEST_PORT:
-        raise click.BadParameter(f"too high for {len(wanted.ports)} nodes", param_hint="--port")
+    _check_ports(wanted)
     return wanted
+
+
+def _check_ports(shape: Shape) -> None:
+    """Raise click.BadParameter if a port of the nodes does not exist, or is needed twice."""
+    ports, bus_ports = shape.consecutive_ports, shape.bus_ports
+    too_high = f"too high for {len(shape.ports)} nodes"
+    if ports[-1] > HIGHEST_PORT:
+        raise click.BadParameter(too_high, param_hint="--port")
+    if bus_ports and bus_ports[-1] > HIGHEST_PORT:
+        raise click.BadParameter(
+            f"{too_high}: their bus ports would end at {bus_ports[-1]}, beyond {HIGHEST_PORT}. Give a lower"
+            " port, or choose the first bus port with --cluster-port.",
+            param_hint="--port",
+        )
+    if not set(ports).isdisjoint(bus_ports):
+        raise click.BadParameter(
+            f"the bus ports {bus_ports[0]}-{bus_ports[-1]} overlap the client ports {ports[0]}-{ports[-1]}."
+            " Give a port outside of these.",
+            param_hint="--cluster-port",
+        )

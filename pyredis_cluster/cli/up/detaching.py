@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
-from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Detached, Home, all_detached
+from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Choice, Detached, Home, all_detached
 from pyredis_cluster.cli.up.launch import start_background_process
 from pyredis_cluster.cli.up.report import complain, is_watched
 from pyredis_cluster.cli.up.shape import UpError, write_privately
@@ -27,7 +27,7 @@ _MAY_BE_LOST: Final = "Changes since its last save may be lost."
 
 
 @contextlib.contextmanager
-def _explaining() -> Iterator[None]:
+def explaining() -> Iterator[None]:
     """Turn an OSError into an UpError that says how to choose another place for the files."""
     try:
         yield
@@ -39,7 +39,7 @@ def _explaining() -> Iterator[None]:
         ) from None
 
 
-@_explaining()
+@explaining()
 def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, files: Sequence[str] = ()) -> int:
     """Start the cluster unless it runs, and print how to reach it. Returns the exit code.
 
@@ -58,6 +58,7 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
         elif home.options.read_text() != digest:
             raise UpError(
                 f"{_sentence(found)} is already running with other options. `{down_command(name)}` ends it."
+                " To run both, give each its own --name."
             )
         else:
             cluster = found
@@ -100,13 +101,16 @@ def _inputs_for(files: Sequence[str]) -> dict[str, Any]:
     }
 
 
-@_explaining()
-def down(name: str) -> int:
+@explaining()
+def down(choice: Choice) -> int:
     """End a detached cluster, and wait until its ports are free. Returns the exit code.
 
     Raises UpError, also if the cluster ends without having saved its data.
     """
-    home = Home.of(name)
+    home = choice.home()
+    if home is None:
+        complain(not_running(choice))
+        return 0
     home.wait_until_restored()
     if (cluster := home.unlocked()) is not None:
         home.stop.touch()
@@ -115,11 +119,7 @@ def down(name: str) -> int:
             f" will stop as soon as it resumes. If it no longer exists, delete {home.path}."
         )
     if not home.is_occupied():
-        others = [
-            f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in all_detached()
-        ]
-        which = f"named {name}" if name else "that was started from this directory"
-        complain("\n".join([f"No cluster {which} is running." + (" These are:" if others else ""), *others]))
+        complain(not_running(choice))
         if home.has_left_data_unsaved():
             complain(f"The last one did not end cleanly. {_MAY_BE_LOST}")
         return 0
@@ -131,7 +131,8 @@ def down(name: str) -> int:
         # A cluster that had lost its lock to this one takes it back, and publishes its own process id.
         while home.is_occupied() and (cluster is None or home.find() in (cluster, None)):
             if home.goes_on.exists():
-                raise UpError(f"{output.rest()}\nHere `{down_command(name)}` takes the place of Ctrl-C.")
+                command = down_command(choice.name, choice.directory)
+                raise UpError(f"{output.rest()}\nHere `{command}` takes the place of Ctrl-C.")
             if time.monotonic() > end_s and home.stop.exists():
                 whose = f" (pid {cluster.pid})" if cluster is not None else ""
                 raise UpError(
@@ -147,8 +148,16 @@ def down(name: str) -> int:
     return 0
 
 
-def down_command(name: str) -> str:
-    """The command line that ends the cluster with this name, or that of the current directory."""
+def not_running(choice: Choice) -> str:
+    """The message that the chosen cluster does not run, with a list of those that do. Raises OSError."""
+    others = [f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in all_detached()]
+    return "\n".join([f"No cluster {choice} is running." + (" These are:" if others else ""), *others])
+
+
+def down_command(name: str, directory: str = "") -> str:
+    """The command line that ends the cluster with this name or --dir, or that of the current directory."""
+    if directory:
+        return f"pyredis-cluster down --dir {directory}"
     return f"pyredis-cluster down {name}".rstrip()
 
 

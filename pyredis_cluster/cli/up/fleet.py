@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cli.up.member import UpNode
 from pyredis_cluster.cli.up.obstacles import NotReadyError, StartWatch, Status
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, node_config
 from pyredis_cluster.cli.up.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving
 from pyredis_cluster.cli.up.sentinels import found_group
@@ -38,7 +38,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event, Timeline
     from pyredis_cluster.execution.interfaces.control import Operation
 
-_LAST_CLUSTER_PORT: Final = 55535
 _CHECK_PAUSE_S: Final = 0.5
 
 
@@ -109,8 +108,14 @@ class Fleet(Place[Any]):
 
     def new_node(self) -> Any:
         self._reserved.close()
-        ports = range(max(node.port for node in self.deployment.nodes) + 1, _LAST_CLUSTER_PORT + 1)
-        reservation = PortReservation(1, with_bus=self.options.shape.is_cluster, among=ports, in_order=True)
+        shape = self.options.shape
+        reservation = PortReservation(
+            1,
+            with_bus=shape.is_cluster,
+            among=self._spare_ports(),
+            in_order=True,
+            bus_offset=shape.bus_offset,
+        )
         port = self._reserved.enter_context(contextlib.closing(reservation)).ports[0]
         home = os.path.join(os.path.dirname(self._plans[0].home), str(port))
         shutil.rmtree(home, ignore_errors=True)  # An earlier node may have had this port.
@@ -119,6 +124,16 @@ class Fleet(Place[Any]):
         if not self.options.shape.is_cluster:
             write_privately(plan.conf_file, "")
         return self._node_of(plan)
+
+    def _spare_ports(self) -> range:
+        """The ports for a new node. It must not take a port of a node that is down, nor must its bus."""
+        offset = self.options.shape.bus_offset
+        ports = {node.port for node in self.deployment.nodes}
+        used = ports | {port + offset for port in ports}
+        first = max(ports) + 1
+        while first in used or first + offset in used:
+            first += 1
+        return range(first, HIGHEST_PORT + 1 - max(offset, 0))
 
     def write_files(self) -> None:
         if not self.options.shape.is_cluster:

@@ -14,12 +14,13 @@ _STEP = 10
 
 
 def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
-    """Reserve consecutive free ports for all nodes, and in a cluster also the port of each one's cluster bus.
+    """Reserve consecutive free ports for all nodes, and their bus ports unless the user has chosen these.
 
     The search begins at 7000, or with `at_random` among the ports for tests. Other programs of this package
     do not take reserved ports. Raises UpError.
     """
     count = len(shape.consecutive_ports)
+    with_bus = shape.is_cluster and not shape.cluster_port
     firsts = list(range(PORTS.start if at_random else _FIRST, PORTS.stop - count, _STEP))
     if at_random:
         random.shuffle(firsts)
@@ -27,8 +28,10 @@ def first_free(shape: Shape, *, at_random: bool = False) -> PortReservation:
         row = range(first, first + count)
         if shape.sentinel_port and not set(row).isdisjoint(shape.sentinel_ports):
             continue
+        if shape.cluster_port and not set(row).isdisjoint(shape.bus_ports):
+            continue
         if taken("::1", row):  # A reservation covers only 127.0.0.1.
             continue
         with contextlib.suppress(RuntimeError):
-            return PortReservation(count, with_bus=shape.is_cluster, among=row)
+            return PortReservation(count, with_bus=with_bus, among=row)
     raise UpError(f"There are no {count} free ports in a row.")

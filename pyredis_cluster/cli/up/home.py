@@ -49,6 +49,34 @@ class Detached:
         """The fields of `json_line`."""
         return dict(json.loads(self.json_line))
 
+    @property
+    def directory(self) -> Path | None:
+        """Its --dir, if it has one."""
+        directory = self.told.get("directory")
+        return None if directory is None else Path(self.started_in, directory)
+
+
+@dataclass(frozen=True, slots=True)
+class Choice:
+    """Means a detached cluster: by its name, by its --dir, or else the one of the current directory."""
+
+    name: str = ""
+    directory: str = ""
+
+    def __str__(self) -> str:
+        """The words that follow `cluster` in a message."""
+        if self.directory:
+            return f"with --dir {self.directory}"
+        return f"named {self.name}" if self.name else "that was started from this directory"
+
+    def home(self) -> Home | None:
+        """The home of the cluster; None if no cluster has the --dir. Raises UpError and OSError."""
+        if not self.directory:
+            return Home.of(self.name)
+        homes = [home for home in _all_homes() if home.has_directory(self.directory)]
+        # A cluster that was killed has left its files, and another may have its directory by now.
+        return max(homes, key=Home.is_occupied, default=None)
+
 
 class Home:
     """The directory with the files of one detached cluster. All methods raise OSError."""
@@ -182,6 +210,13 @@ class Home:
         cluster = None if self.is_occupied() else self._published()
         return cluster is not None and cluster.told.get("directory") is not None
 
+    def has_directory(self, directory: str) -> bool:
+        """Whether this is the --dir of the cluster, which runs or has not ended cleanly."""
+        cluster = self._published()
+        if cluster is None or cluster.directory is None:
+            return False
+        return cluster.directory.resolve() == Path(directory).resolve()
+
     def unlocked(self) -> Detached | None:
         """The cluster, if its lock file was deleted, so that nobody can tell whether it still runs."""
         return None if self._running.exists() else self._published()
@@ -195,7 +230,11 @@ class Home:
 
 def all_detached() -> list[Detached]:
     """All detached clusters of this user. Raises OSError."""
-    return [found for path in sorted(_root().glob("*")) if (found := Home(path).find())]
+    return [found for home in _all_homes() if (found := home.find())]
+
+
+def _all_homes() -> list[Home]:
+    return [Home(path) for path in sorted(_root().glob("*")) if path.is_dir()]
 
 
 def _root() -> Path:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.options import (
-    BUS_PORT_OFFSET,
     NodePlan,
     UpOptions,
     Wanted,
@@ -297,21 +296,21 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
     from pyredis_cluster.cli.up.own_ports import describe_own
 
     shape = options.shape
-    ports = list(shape.ports)
-    bus_ports: range | tuple[()] = ()
-    if shape.is_cluster:
-        bus_ports = range(ports[0] + BUS_PORT_OFFSET, ports[-1] + BUS_PORT_OFFSET + 1)
     for host in [client_host([address]) for address in options.addresses]:
-        if not (missing := taken(host, sorted({shape.port, *ports, *bus_ports}))):
+        if not (missing := taken(host, sorted({shape.port, *shape.ports, *shape.bus_ports}))):
             continue
         remedy = "`--port auto` finds free ports, `--port N` names others."
+        if set(missing).issubset(shape.bus_ports):
+            remedy = "`--cluster-port N` names other ports for the cluster bus."
+        elif not set(missing).isdisjoint(shape.bus_ports) and shape.cluster_port:
+            remedy += " The cluster bus needs another `--cluster-port`, too."
         if shape.sentinel_port and not set(missing).isdisjoint(shape.sentinel_ports):
             remedy = "`--sentinel-port N` names other ports for the sentinels."
         if remembered(options.directory) is not None:
             remedy = f"The nodes in {options.directory} need the ports of their last start."
         texts, foreign = describe_own(missing)
         if foreign:
-            texts.append(describe_taken(foreign, bus_ports, host))
+            texts.append(describe_taken(foreign, shape.bus_ports, host, shape.bus_offset))
         return "\n".join([*texts, f"Nothing was started. {remedy}"])
     if "not ready" in failure or "become ready" in failure:
         failure = "\n".join([failure, *foreign_addresses(options)])

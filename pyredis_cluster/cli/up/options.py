@@ -36,7 +36,7 @@ HIGHEST_PORT = 65535
 READY_S = 60.0
 """How many seconds a start may go on without advancing. Callers add one second per node."""
 
-_LOG_FILE = "server.log"
+LOG_FILE = "server.log"
 _NO_PRIMARY = b"replicaof no one"
 _LOOPBACK = ("127.", "localhost")
 _DECIDED = frozenset(
@@ -225,6 +225,7 @@ def _similar(name: str) -> str:
         "sentinels",
         "master-name",
         "sentinel-port",
+        "cluster-port",
         "sentinel-password",
         "quorum",
         "down-after-ms",
@@ -347,6 +348,11 @@ def require_possible(options: UpOptions, config: Config) -> None:
             profile.require_fixed_settings(config)
         except ValueError as error:
             raise UpError(f"{error}.") from None
+    if options.shape.cluster_port and "cluster-port" not in names_of(config.version):
+        raise UpError(
+            f"--cluster-port needs Redis 7.0 or newer: in {config.release}, the bus port is always the client"
+            f" port plus {BUS_PORT_OFFSET}."
+        )
     has_replicas = bool(options.shape.replicas)
     if config.flag("tls-replication") and not options.tls and (has_replicas or options.shape.sentinels):
         raise UpError(
@@ -447,7 +453,7 @@ def plan(options: UpOptions, directory: str, ports: Sequence[int] = ()) -> list[
         home = os.path.join(directory, str(port))
         os.makedirs(home, exist_ok=True)
         _require_writable(home)
-        log_file = os.path.join(home, _LOG_FILE) if options.directory is not None else ""
+        log_file = os.path.join(home, LOG_FILE) if options.directory is not None else ""
         plans.append(NodePlan(port, home, log_file, port in options.shape.sentinel_ports, options.tls))
     return plans
 
@@ -512,6 +518,8 @@ def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> 
     config = _load(options, own_file, b"\n".join(overrides))
     for port in _PORTS:
         config.put(port, 0)
+    if options.shape.cluster_port:
+        config.put("cluster-port", node.port + options.shape.bus_offset)
     if options.config_file or options.directives or own_file:
         share_files(shared_config(options), config)
     return config

@@ -60,5 +60,5 @@ def _ports_of(cluster: Detached) -> set[int | None]:
     """The ports that the cluster had at its start."""
     told = cluster.told
     ports = {node["port"] for node in told["nodes"] + told.get("sentinels", [])}
-    ports |= {node["port"] + BUS_PORT_OFFSET for node in told["nodes"] if node["id"]}
+    ports |= {node.get("bus_port", node["port"] + BUS_PORT_OFFSET) for node in told["nodes"] if node["id"]}
     return ports | {urlsplit(told["url"]).port}

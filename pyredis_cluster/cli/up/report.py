@@ -134,6 +134,8 @@ def json_line(
             "url": url_of(host, report.port, *login, tls=options.tls),
         }
         fields["primary"] = f"{host}:{primary_port}" if primary_port else None
+        if options.shape.cluster_port:
+            fields["bus_port"] = report.port + options.shape.bus_offset
         nodes.append(fields)
     login = _login(reports)
     data = [node for node in nodes if node["role"] != SENTINEL]

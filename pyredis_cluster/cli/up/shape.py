@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.storage.files import WRITE, rename
 
 if TYPE_CHECKING:
@@ -35,7 +36,8 @@ class Shape:
     `replicas` is the number for each primary. With sentinels or `standalone` there is one primary, and it
     does not run in cluster mode. `endpoint` is the value of that option. An endpoint has the first port.
     `hosted` is the name of a profile, or the absolute path of its file. `sentinel_port` is the port of the
-    first sentinel; without it, the sentinels follow the servers.
+    first sentinel; without it, the sentinels follow the servers. `cluster_port` is the bus port of the
+    first node, if the user has chosen one.
     """
 
     primaries: int
@@ -46,6 +48,7 @@ class Shape:
     endpoint: OldConnections | None = None
     hosted: str | None = None
     sentinel_port: int | None = None
+    cluster_port: int | None = None
 
     def profile(self) -> Profile | None:
         """Read the profile that `hosted` names. Raises UpError."""
@@ -68,6 +71,17 @@ class Shape:
         """The ports of the servers, the primaries first."""
         first = self.port + bool(self.endpoint)
         return range(first, first + self.server_count)
+
+    @property
+    def bus_offset(self) -> int:
+        """The bus port of a cluster node minus its client port, also for nodes that are added later."""
+        return self.cluster_port - self.server_ports.start if self.cluster_port else BUS_PORT_OFFSET
+
+    @property
+    def bus_ports(self) -> range:
+        """The ports of the cluster bus, in the order of the servers; none outside a cluster."""
+        first = self.server_ports.start + self.bus_offset
+        return range(first, first + self.server_count) if self.is_cluster else range(0)
 
     @property
     def sentinel_ports(self) -> range:
@@ -156,6 +170,7 @@ def _from_json(found: Any) -> LastStart:
         found.get("endpoint"),
         found.get("hosted"),
         found.get("sentinel_port"),
+        found.get("cluster_port"),
     )
     options = dict(found.get("options", {}))
     if options:

@@ -19,7 +19,6 @@ from pyredis_cluster.execution.maintenance.replacement import (
     replace_endpoint,
 )
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
@@ -42,7 +41,7 @@ def id_of(node: LocalNode) -> str:
 
 async def introduce(node: Member, others: Sequence[Member]) -> None:
     """Let a new node meet the others, and wait until it serves clients. Raises TimeoutError."""
-    await node.call(_meet, [(other.host, other.port) for other in others])
+    await node.call(_meet, [(other.host, other.port, await other.call(_bus_port_of)) for other in others])
     everyone = {await each.call(id_of) for each in (node, *others)}
 
     async def know_each_other() -> bool:
@@ -52,13 +51,17 @@ async def introduce(node: Member, others: Sequence[Member]) -> None:
     await node.call(_serve)
 
 
-def _meet(node: LocalNode, addresses: Sequence[tuple[str, int]]) -> None:
+def _bus_port_of(node: LocalNode) -> int:
+    return driver_of(node).settings.listen_port
+
+
+def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
     driver = driver_of(node)
     # Accept writes at once. A primary refuses them for a while after a restart, since a replica may have
     # replaced it, but this node is new.
     driver.settings.writable_delay_ms = 0
-    for host, port in addresses:
-        driver.meet(host, port, port + BUS_PORT_OFFSET)
+    for host, port, bus_port in addresses:
+        driver.meet(host, port, bus_port)
 
 
 def _linked_ids(node: LocalNode) -> set[str]:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.execution.interfaces.connection import NoConnection
 from pyredis_cluster.execution.replication.replay import ReplaySession
-from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from pyredis_cluster.server.errors import StateError
 
 if TYPE_CHECKING:
@@ -60,9 +59,10 @@ class ClusterSnapshot:
 
         def moved(match: re.Match[str]) -> str:
             port = new.get(int(match[1]), int(match[1]))
-            return f":{port}@{port + BUS_PORT_OFFSET},"
+            bus_offset = int(match[2]) - int(match[1])
+            return f":{port}@{port + bus_offset},"
 
-        return [re.sub(r":(\d+)@\d+,", moved, text) for text in self.nodes_conf]
+        return [re.sub(r":(\d+)@(\d+),", moved, text) for text in self.nodes_conf]
 
 
 def has_same_owners(text: str, other: str) -> bool:

@@ -68,6 +68,9 @@ class Cluster(Protocol):
     def refusal_of_crossing(self, slot: int) -> CommandError:
         """The error for a request whose keys are in several slots; `slot` is that of the first key."""
 
+    def bus_port_of(self, ip: str, port: int) -> int | None:
+        """The bus port of the node with this client address; None if no such node is known."""
+
     def meet(self, ip: str, port: int, bus_port: int) -> bool:
         """Start a handshake with the node at this address. Returns False if the address is invalid."""
 

@@ -383,6 +383,12 @@ class ClusterDriver(Cluster):
     def is_replica(self) -> bool:
         return self.core.is_replica
 
+    def bus_port_of(self, ip: str, port: int) -> int | None:
+        for node in self._cluster.nodes.values():
+            if node.ip == ip and port in (node.tcp_port, node.tls_port):
+                return node.bus_port
+        return None
+
     def meet(self, ip: str, port: int, bus_port: int) -> bool:
         return admin.meet(self._cluster, ip, port, bus_port)
 

@@ -21,6 +21,7 @@ from pyredis_cluster.server.net.network import Accepting, Network, ProtocolFacto
 
 if TYPE_CHECKING:
     import socket
+    from collections.abc import Callable
 
     from pyredis_cluster.execution.interfaces.connection import Connection
     from pyredis_cluster.system import Random
@@ -72,7 +73,9 @@ class WireFault(Fault):
         if trouble.peer is None:
             return True
         host, port = trouble.peer
-        return peer is not None and peer[0] == host and peer[1] in (port, port + BUS_PORT_OFFSET)
+        if peer is None or peer[0] != host:
+            return False
+        return peer[1] in (port, self.network.bus_port_of(host, port) or port + BUS_PORT_OFFSET)
 
 
 def faulty_connection_of(client: Connection | None) -> FaultyConnection | None:
@@ -97,6 +100,8 @@ class FaultyNetwork(Network):
         self._faults: list[WireFault] = []
         self._changed = asyncio.Event()
         self.has_dropped_packets = False
+        self.bus_port_of: Callable[[str, int], int | None] = lambda host, port: None
+        """Finds the bus port of a known cluster node by its client address."""
 
     def on(self, wire: str) -> Network:
         if wire not in self._wires:

@@ -1,0 +1,74 @@
+"""`pyredis-cluster logs`: prints the output of a detached cluster, and with --dir the logs of its nodes."""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+
+from pyredis_cluster.cli.up.detaching import explaining, not_running
+from pyredis_cluster.cli.up.home import POLL_S, Choice
+from pyredis_cluster.cli.up.options import LOG_FILE
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.printable import printable
+
+
+def show_logs(choice: Choice, *, follow: bool) -> None:
+    """Print the logs so far, and with `follow` all further lines until the cluster ends. Raises UpError."""
+    with explaining():
+        home = choice.home()
+        if home is None or not (home.log.exists() or home.is_occupied()):
+            raise UpError(not_running(choice))
+    directory = None
+    logs = _Logs()
+    while True:
+        with explaining():
+            is_running = home.is_occupied()  # Asked first, so that the last lines are not missed.
+            if (cluster := home.find()) is not None:
+                directory = cluster.directory
+        if directory is not None:
+            for path in sorted(directory.glob(f"*/{LOG_FILE}")):
+                logs.print_new_lines(path, f"{path.parent.name} ")
+        logs.print_new_lines(home.log)
+        if not (follow and is_running):
+            break
+        time.sleep(2 * POLL_S)
+    if not is_running:
+        complain(f"The cluster {choice} has ended.")
+    elif logs.is_empty:
+        complain(
+            "Nothing has been logged yet. With `up --loglevel notice`, the nodes log more than warnings."
+        )
+
+
+class _Logs:
+    """Log files that grow, and how much of each has been printed."""
+
+    def __init__(self) -> None:
+        self._printed_bytes: dict[Path, int] = {}
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing has been printed."""
+        return not any(self._printed_bytes.values())
+
+    def print_new_lines(self, path: Path, prefix: str = "") -> None:
+        """Print the complete lines that a file has gained, each after `prefix`. Raises UpError."""
+        try:
+            file = path.open("rb")
+        except FileNotFoundError:
+            return
+        except OSError as error:
+            raise UpError(f"{path}: {error.strerror}") from None
+        with file:
+            position = self._printed_bytes.get(path, 0)
+            if position > os.fstat(file.fileno()).st_size:  # The file was emptied or replaced.
+                position = 0
+            file.seek(position)
+            for line in file:
+                if not line.endswith(b"\n"):
+                    break
+                position += len(line)
+                print(prefix + printable(line.decode(errors="replace").rstrip()), flush=True)
+            self._printed_bytes[path] = position
