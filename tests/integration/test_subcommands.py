@@ -98,7 +98,7 @@ def test_every_program_and_subcommand_has_a_test():
 
 def test_logs(detached):
     run(f"pyredis-cli -p {detached} shutdown nosave")
-    assert "User requested shutdown" in run("pyredis-cluster logs")
+    wait_until(lambda: f"127.0.0.1:{detached} is stopped" in run("pyredis-cluster logs"))
 
 
 def test_pyredis_cluster(tmp_path):
