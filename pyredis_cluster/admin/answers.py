@@ -107,15 +107,16 @@ def _key_counts(link: Link, node: Node) -> dict[int, int]:
 
 
 def _watched(link: Link) -> tuple[dict[str, str], ...]:
-    primaries = _entries(link.call_all([("SENTINEL", "MASTERS")])[0])
+    primaries = entries_of(link.call_all([("SENTINEL", "MASTERS")])[0])
     if not primaries:
         return ()
     name = primaries[0]["name"]
     replicas, sentinels = link.call_all([("SENTINEL", "REPLICAS", name), ("SENTINEL", "SENTINELS", name)])
-    return (primaries[0], *_entries(replicas), *_entries(sentinels))
+    return (primaries[0], *entries_of(replicas), *entries_of(sentinels))
 
 
-def _entries(reply: Reply) -> list[dict[str, str]]:
+def entries_of(reply: Reply) -> list[dict[str, str]]:
+    """The fields of each instance in a reply to SENTINEL; none if the reply is an error."""
     return [_fields(each) for each in reply] if isinstance(reply, list) else []
 
 

@@ -10,6 +10,7 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.answers import Answers, ask
 from pyredis_cluster.admin.errors import AdminError, ReplyError, UnreachableError
 from pyredis_cluster.admin.link import Link
+from pyredis_cluster.admin.sentinel_status import SentinelStatus, ask_groups
 from pyredis_cluster.admin.status import Member, Status
 from pyredis_cluster.admin.status_report import find_problems
 from pyredis_cluster.admin.surveying import belief_of
@@ -18,6 +19,10 @@ from pyredis_cluster.diagnosis.letters import number_nodes
 from pyredis_cluster.diagnosis.survey import Survey
 
 _AT_ONCE = 16
+
+
+class _SentinelError(AdminError):
+    """The address is that of a sentinel."""
 
 
 class Observer:
@@ -45,6 +50,18 @@ class Observer:
                 failure = failure or error
         assert failure is not None
         raise failure
+
+    def look_at_any(self) -> Status | SentinelStatus:
+        """Like `look`, but the first address may also be a sentinel's. Raises AdminError."""
+        try:
+            return self.look()
+        except _SentinelError:
+            is_tilted = bool(self.ask(self._first).number("sentinel_tilt"))
+        try:
+            return SentinelStatus(self._first, ask_groups(self._links[self._first]), is_tilted)
+        except UnreachableError:
+            self._links.pop(self._first).close()
+            raise
 
     def close(self) -> None:
         """Close all connections."""
@@ -113,7 +130,7 @@ class Observer:
         Returns the primary's address, and a list of the primary and its replicas. Raises AdminError.
         """
         if answers.is_sentinel:
-            raise AdminError(f"{address} is a sentinel: give the address of a server or a cluster node.")
+            raise _SentinelError(f"{address} is a sentinel: give the address of a server or a cluster node.")
         if answers.primary_address is not None:
             address = answers.primary_address
             answers = self.ask(address)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from pyredis_cluster.admin.sentinel_status import Group, SentinelStatus
 from pyredis_cluster.admin.status import Answers, Member, Status, lag_of, shown_bytes, version_of
 from pyredis_cluster.diagnosis.moves import Move
 from pyredis_cluster.diagnosis.outlook import Outlook
@@ -63,6 +64,33 @@ def draw(status: Status, width: int, moves: Iterable[Move] = ()) -> list[Line]:
     lines += [[], *_table(status, marks, width)]
     if status.problems:
         lines += [[], *_problems(status.problems, width)]
+    return lines
+
+
+def draw_sentinel(status: SentinelStatus, width: int) -> list[Line]:
+    """Draw what a sentinel knows: a table for each of its primaries, and the problems."""
+    count = _count(len(status.groups), "primary", "primaries")
+    lines = _flowed([Span("sentinel", "head"), Span(count), Span(f"seen from {status.asked}", "dim")], width)
+    for group in status.groups:
+        lines += [[], *_group_table(group, width)]
+    if status.problems:
+        lines += [[], *_problems(status.problems, width)]
+    return lines
+
+
+def _group_table(group: Group, width: int) -> list[Line]:
+    facts = [
+        Span(group.name, "head"),
+        Span(_count(len(group.replicas), "replica", "replicas")),
+        Span(_count(len(group.sentinels), "other sentinel", "other sentinels")),
+        Span(f"quorum {group.quorum}"),
+    ]
+    lines = _flowed(facts, width)
+    names = [f"└ {each.address}" if each.role == "replica" else str(each.address) for each in group.instances]
+    room = max(map(len, names)) + _GAP
+    for name, each in zip(names, group.instances, strict=True):
+        state = Span(each.state, "bad") if each.state else Span("ok", "good")
+        lines.append([Span(name.ljust(room)), Span(each.role.ljust(len("sentinel") + _GAP)), state])
     return lines
 
 

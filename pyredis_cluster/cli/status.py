@@ -9,7 +9,7 @@ import shutil
 import sys
 import textwrap
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -18,11 +18,13 @@ from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.errors import AdminError, NotRedisError, ReplyError
 from pyredis_cluster.admin.link import Credentials, Link, NodeLink, resolve
 from pyredis_cluster.admin.observing import Observer
+from pyredis_cluster.admin.sentinel_status import SentinelStatus
 from pyredis_cluster.admin.status import Status
-from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_story, plain
+from pyredis_cluster.admin.status_drawing import Line, Span, draw, draw_sentinel, draw_story, plain
 from pyredis_cluster.admin.status_report import as_json
 from pyredis_cluster.cli.cluster_runner import PASSWORD_VARIABLE
 from pyredis_cluster.cli.keys import pressed_keys
+from pyredis_cluster.diagnosis.moves import Move
 from pyredis_cluster.diagnosis.story import Entry, Story
 from pyredis_cluster.printable import printable
 
@@ -54,13 +56,13 @@ def show(address: Address, credentials: Credentials, *, is_json: bool) -> int:
     """Print the state of the cluster once. Returns the exit code, 0 if there are no problems."""
     with contextlib.closing(_observer(address, credentials)) as observer:
         try:
-            status = observer.look()
+            status = observer.look_at_any()
         except AdminError as error:
             return _fail(error, is_json=is_json)
     if is_json:
-        click.echo(json.dumps(as_json(status)))
+        click.echo(json.dumps(_as_json(status)))
     else:
-        _print(draw(status, _width()))
+        _print(_draw(status, _width()))
     return 1 if status.problems else 0
 
 
@@ -131,10 +133,10 @@ def _observer(address: Address, credentials: Credentials) -> Observer:
     return Observer(dial, address)
 
 
-def _look(observer: Observer) -> Status | str:
+def _look(observer: Observer) -> Status | SentinelStatus | str:
     """The state of the cluster, or a message that says why it is unknown."""
     try:
-        return observer.look()
+        return observer.look_at_any()
     except AdminError as error:
         return _explained(error)
 
@@ -150,8 +152,16 @@ def _explained(error: AdminError) -> str:
     return str(error)
 
 
-def _follow(story: Story, status: Status | str) -> list[Entry]:
-    return [] if isinstance(status, str) else story.follow(status.survey, time.time())
+def _follow(story: Story, status: Status | SentinelStatus | str) -> list[Entry]:
+    return story.follow(status.survey, time.time()) if isinstance(status, Status) else []
+
+
+def _draw(status: Status | SentinelStatus, width: int, moves: Iterable[Move] = ()) -> list[Line]:
+    return draw(status, width, moves) if isinstance(status, Status) else draw_sentinel(status, width)
+
+
+def _as_json(status: Status | SentinelStatus) -> dict[str, object]:
+    return as_json(status) if isinstance(status, Status) else status.as_json()
 
 
 def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> None:
@@ -161,12 +171,12 @@ def _watch_lines(observer: Observer, interval_s: float, *, is_json: bool) -> Non
             status = _look(observer)
             news = _follow(story, status)
             if is_json:
-                shown = {"ok": False, "error": status} if isinstance(status, str) else as_json(status)
+                shown = {"ok": False, "error": status} if isinstance(status, str) else _as_json(status)
                 click.echo(json.dumps(shown | {"story": [entry.text for entry in news]}))
             elif isinstance(status, str):
                 click.echo(_for_pipe(f"{status}\n"))
             else:
-                lines = [*draw_story(news, _width()), *draw(status, _width(), story.moves.running)]
+                lines = [*draw_story(news, _width()), *_draw(status, _width(), story.moves.running)]
                 click.echo(_for_pipe(plain(lines)))
             if wait(interval_s) in ("q", "Q"):
                 return
@@ -191,7 +201,7 @@ def _watch_screen(observer: Observer, interval_s: float) -> None:
                 old: list[Line] = [[Span(span.text, "dim") for span in line] for line in last]
                 lines: list[Line] = [*said, [], *([[Span("Last seen:", "dim")], *old] if old else [])]
             else:
-                lines = last = draw(status, console.width, story.moves.running)
+                lines = last = _draw(status, console.width, story.moves.running)
             # The story gets the lines that the picture and the hint leave free.
             room = console.height - len(lines) - 3
             if story.entries and room > 0:
