@@ -24,6 +24,7 @@ from pyredis_cluster.cli.up.arguments import (
     WITH_DIRECTIVES,
     check_options,
     node_options,
+    tell_version,
     wanted_nodes,
 )
 from pyredis_cluster.cli.up.shape import UpError
@@ -124,6 +125,8 @@ def up(
     if name and not detach:
         raise click.UsageError("--name needs --detach.")
     parent_pid = _parent_pid(detach=detach) if end_with_parent else None
+    if not in_background:
+        tell_version(context)
     if detach and not in_background:
         from pyredis_cluster.cli.up import detaching
 
@@ -249,6 +252,7 @@ def run(context: click.Context, /, command: list[str], variables: tuple[str, ...
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--env") from None
     tool = chosen_tool(context.params)
+    tell_version(context)
     with wanted_nodes(context, for_tests=True) as wanted:
         return run_suite(wanted, command, templates, tool)
 
@@ -295,9 +299,9 @@ def status(
 ) -> int:
     """Show a cluster's nodes, slots and replication lag.
 
-    Pass the address or redis:// URL of any node, or the name of a detached cluster. By default, `status`
-    checks the cluster that you started from this directory with `up --detach`. If there is none, it connects
-    to 127.0.0.1:7000. The exit code is 1 if there are problems.
+    Pass the address or redis:// URL of any node or sentinel, or the name of a detached cluster. By default,
+    `status` checks the cluster that you started from this directory with `up --detach`. If there is none, it
+    connects to 127.0.0.1:7000. The exit code is 1 if there are problems.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials

@@ -13,9 +13,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pyredis_cluster.config.directives import find
+from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.kinds import YesNo
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
-from pyredis_cluster.version import RELEASES, Version, directive_for, name_of
+from pyredis_cluster.version import Version
 
 _SHOW_VERSION = ("-v", "--version")
 
@@ -42,11 +43,12 @@ class CommandLine:
 
 def _version_in(arguments: Sequence[str]) -> Version | None:
     """The version selected if `arguments` is just `--redis-version X` or `--valkey-version X`; else None."""
-    for each in RELEASES:
-        directive, value = directive_for(name_of(each))
-        if list(arguments) == [f"--{directive}", value]:
-            return each
-    return None
+    if len(arguments) != 2 or arguments[0] not in ("--redis-version", "--valkey-version"):
+        return None
+    try:
+        return emulated_for(arguments[0].removeprefix("--"), arguments[1]).version
+    except ValueError:
+        return None
 
 
 def parse_command_line(arguments: Sequence[str], *, program: str = "") -> CommandLine:

@@ -24,6 +24,7 @@ from pyredis_cluster.config.errors import BAD_DIRECTIVE, UnusedSettingsError
 from pyredis_cluster.config.errors import ConfigFileError as ConfigFileError
 from pyredis_cluster.config.errors import ConfigFileUnreadableError as ConfigFileUnreadableError
 from pyredis_cluster.config.errors import SourceLine as SourceLine
+from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.module_arguments import take_arguments
 from pyredis_cluster.config.plain_text import OddCharacterError, as_utf8, odd_characters, plain_line
@@ -217,11 +218,24 @@ class _Loader:
         """Raises ConfigFileError, also if one source has both `redis-version` and `valkey-version`."""
         is_chosen = bool(words) and words[-1].lower() != b"none"
         try:
+            if is_chosen and len(words) == 1:
+                name, words = self._read_tag(name, words[0])
             if is_chosen and self._version_directives.setdefault(line.source, name) != name:
                 raise BadValue("redis-version and valkey-version exclude each other: keep one of them")
             self._set(self._config.directives[name], words)
         except BadValue as error:
             raise ConfigFileError(str(error), line) from None
+
+    def _read_tag(self, name: str, value: bytes) -> tuple[str, list[bytes]]:
+        """The directive and its words for a version or an image's tag. Raises BadValue."""
+        try:
+            emulated = emulated_for(name, value.decode("utf-8", "replace"))
+        except ValueError as error:
+            raise BadValue(str(error)) from None
+        if emulated.note:
+            self._config.warnings.append(emulated.note)
+        directive, number = emulated.directive
+        return directive, [number.encode()]
 
     def _take(self, lines: Iterable[SourceLine]) -> None:
         self._lines_add_up = True

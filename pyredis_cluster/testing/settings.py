@@ -9,9 +9,9 @@ from typing import Final
 from pyredis_cluster.commands.config_checks import check_user_line, is_command
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.directives import find, similar_name
+from pyredis_cluster.config.image_tags import emulated_for
 from pyredis_cluster.config.loader import ConfigFileError, take_text
 from pyredis_cluster.protocol.words import UnbalancedQuotes, quote_word, split_words
-from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
 DirectiveValue = str | int | bool | Sequence[str]
 """The value of a directive.
@@ -55,23 +55,32 @@ def with_version(
     Raises ValueError for an unknown directive or version, and if two different versions are asked for.
     """
     result = with_real_names(directives or {})
-    for name, wanted, known in (
-        ("redis-version", redis_version, NAMES),
-        ("valkey-version", valkey_version, VALKEY_NAMES),
-    ):
+    for name in ("redis-version", "valkey-version"):
+        if name in result and str(result[name]).lower() != "none":
+            directive, number = _version_directive(name, result.pop(name))
+            if result.setdefault(directive, number) != number:
+                raise ValueError("`config` has two versions: keep one of them")
+    for name, wanted in (("redis-version", redis_version), ("valkey-version", valkey_version)):
         if wanted is None:
             continue
-        option = name.replace("-", "_")
-        if str(wanted) not in known:
-            refusal = f"{option} {wanted!r}: the versions are {', '.join(known)}"
-            raise ValueError(with_nearest(refusal, str(wanted), known))
-        if str(result.setdefault(name, wanted)) != str(wanted):
-            raise ValueError(f"{option} is {wanted!r}, but `config` has {result[name]!r}")
+        directive, number = _version_directive(name, wanted)
+        if result.setdefault(directive, number) != number:
+            raise ValueError(
+                f"{name.replace('-', '_')} is {wanted!r}, but `config` has {result[directive]!r}"
+            )
     if modules is not None and result.setdefault("modules", modules) != modules:
         raise ValueError(f"modules is {modules!r}, but `config` has {result['modules']!r}")
     if "redis-version" in result and result.get("valkey-version", "none") != "none":
         raise ValueError("redis_version and valkey_version exclude each other: keep one of them")
     return result
+
+
+def _version_directive(name: str, wanted: object) -> tuple[str, str]:
+    """The directive and its value for a version or an image's tag. Raises ValueError."""
+    try:
+        return emulated_for(name, str(wanted)).directive
+    except ValueError as error:
+        raise ValueError(f"{name.replace('-', '_')} {wanted!r}: {error}") from None
 
 
 def _real_name(name: str) -> str:

@@ -24,8 +24,9 @@ from pyredis_cluster.cli.up.shape import (
     option_name,
     remembered,
 )
+from pyredis_cluster.config.image_tags import Emulated, emulated_for
 from pyredis_cluster.deployment.seed.choices import LoadChoices
-from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES, with_nearest
+from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 AUTO: Final = "auto"
 FIRST_PORT: Final = 7000
@@ -53,15 +54,21 @@ class _Port(click.ParamType):  # type: ignore[type-arg]
         return int(click.IntRange(1, HIGHEST_PORT)(value, param, ctx))
 
 
-class _Version(click.Choice):  # type: ignore[type-arg]
-    """A version that can be emulated."""
+class _Version(click.ParamType):  # type: ignore[type-arg]
+    """A version that can be emulated, or an image's tag. `directive` is the name of the option."""
 
-    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> object:
-        """The version. The error for any other names the nearest one."""
+    name = "version"
+
+    def __init__(self, directive: str) -> None:
+        self._directive = directive
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        """The value as it was given, if it means such a version."""
         try:
-            return super().convert(value, param, ctx)
-        except click.BadParameter as error:
-            self.fail(with_nearest(error.message.rstrip("."), str(value), self.choices), param, ctx)
+            emulated_for(self._directive, str(value))
+        except ValueError as error:
+            self.fail(f"{value!r}: {error}", param, ctx)
+        return str(value)
 
 
 def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[..., int]]:
@@ -229,14 +236,15 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
         grouped_option(
             "--redis-version",
             heading=Heading.COMMON,
-            type=_Version(NAMES),
-            help=f"The version of Redis to emulate.  [default: {DEFAULT_NAME}]",
+            type=_Version("redis-version"),
+            help=f"The version of Redis to emulate: {', '.join(NAMES)}, or an image's tag such as 7.2.4 or"
+            f" redis:7-alpine.  [default: {DEFAULT_NAME}]",
         ),
         grouped_option(
             "--valkey-version",
             heading=Heading.EMULATION,
-            type=_Version(VALKEY_NAMES),
-            help="Emulate this version of Valkey.",
+            type=_Version("valkey-version"),
+            help=f"Emulate this version of Valkey: {', '.join(VALKEY_NAMES)}, or an image's tag.",
         ),
         grouped_option(
             "--modules",
@@ -407,13 +415,28 @@ def _hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
     return replace(_shape(values | changes, given), hosted=name)
 
 
-def _directives(context: click.Context) -> bytes:
-    """The configuration lines for the version and for each `--DIRECTIVE VALUE`. Raises click.UsageError."""
-    redis_version, valkey_version = context.params["redis_version"], context.params["valkey_version"]
+def _emulated(values: dict[str, Any]) -> Emulated | None:
+    """The version that the options choose, if any. Raises click.UsageError."""
+    redis_version, valkey_version = values["redis_version"], values["valkey_version"]
     if redis_version and valkey_version:
         raise click.UsageError("--redis-version cannot be used with --valkey-version.")
-    words = [*context.args, *(["--redis-version", redis_version] if redis_version else [])]
-    words += ["--valkey-version", valkey_version] if valkey_version else []
+    if valkey_version:
+        return emulated_for("valkey-version", valkey_version)
+    return emulated_for("redis-version", redis_version) if redis_version else None
+
+
+def tell_version(context: click.Context) -> None:
+    """Say which version is emulated, if the option has another number. Raises click.UsageError."""
+    if (emulated := _emulated(context.params)) is not None and emulated.note:
+        click.echo(emulated.note, err=True)
+
+
+def _directives(context: click.Context) -> bytes:
+    """The configuration lines for the version and for each `--DIRECTIVE VALUE`. Raises click.UsageError."""
+    words = list(context.args)
+    if (emulated := _emulated(context.params)) is not None:
+        directive, number = emulated.directive
+        words += [f"--{directive}", number]
     words += ["--modules", context.params["modules"]] if context.params["modules"] else []
     try:
         return directives_of(words)

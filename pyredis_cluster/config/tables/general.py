@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from pyredis_cluster.config import checks
 from pyredis_cluster.config.directive import (
     Declarations,
@@ -26,7 +24,7 @@ from pyredis_cluster.config.specials import (
     Integers,
 )
 from pyredis_cluster.module_finder import named_modules
-from pyredis_cluster.version import DEFAULT_NAME, VALKEY_NAMES, with_nearest
+from pyredis_cluster.version import DEFAULT_NAME, VALKEY_NAMES
 from pyredis_cluster.version import NAMES as VERSION_NAMES
 
 _LOG_LEVELS = ("debug", "verbose", "notice", "warning", "nothing")
@@ -44,20 +42,10 @@ def _check_modules(names: str) -> None:
         raise BadValue(str(error)) from None
 
 
-class _Version(Choice):
-    def parse(self, words: Sequence[bytes], current: str) -> str:
-        try:
-            return super().parse(words, current)
-        except BadValue as error:
-            wanted = b"".join(words[:1]).decode("utf-8", "replace")
-            names = [word for word in self.words if word != "none"]
-            raise BadValue(with_nearest(str(error), wanted, names)) from None
-
-
 GENERAL: Declarations = [
     special(
         "redis-version",
-        _Version(*VERSION_NAMES),
+        Choice(*VERSION_NAMES),
         DEFAULT_NAME,
         "Version of Redis to emulate.",
         immutable=True,
@@ -65,7 +53,7 @@ GENERAL: Declarations = [
     ),
     special(
         "valkey-version",
-        _Version("none", *VALKEY_NAMES),
+        Choice("none", *VALKEY_NAMES),
         "none",
         "Version of Valkey to emulate instead of Redis.",
         immutable=True,

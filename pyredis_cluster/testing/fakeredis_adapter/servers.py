@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Final, NoReturn
 from pyredis_cluster.deployment.node import kill_keeping_data
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.server import Server
+from pyredis_cluster.testing.settings import with_version
 from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
 Version = tuple[int, ...] | float | str | None
@@ -191,7 +192,7 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
     if (names := _EMULATED.get(server_type)) is None:
         reason = unsupported("types other than 'redis' and 'valkey'")
         raise ValueError(f"Unsupported server type: {server_type}; {reason}")
-    version = version or FakeServer._servers.options.get(f"{server_type}_version") or default or names[-1]
+    version = version or _configured_version(server_type) or default or names[-1]
     wanted = (list(map(str, version)) if isinstance(version, tuple) else str(version).split("."))[:2]
     for name in reversed(names):
         if name.split(".")[: len(wanted)] == wanted:
@@ -202,3 +203,10 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
 
 def _text(value: Any) -> Any:
     return value.decode("utf-8", "surrogateescape") if isinstance(value, bytes) else value
+
+
+def _configured_version(server_type: str) -> str:
+    """The version that the options of the fixtures give this type of server; empty if they give none."""
+    options = FakeServer._servers.options
+    directives = with_version({}, options.get("redis_version"), options.get("valkey_version"))
+    return str(directives.get(f"{server_type}-version", ""))
