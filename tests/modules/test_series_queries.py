@@ -4,6 +4,7 @@ import pytest
 
 from pyredis_cluster import Cluster, Server
 from pyredis_cluster.modules.timeseries.aggregators import ALL_AGGREGATORS
+from pyredis_cluster.modules.timeseries.ranges import Range
 from tests.modules.test_series_data import ask
 from tests.support.inprocess import Harness
 from tests.support.program import wait_until
@@ -30,6 +31,15 @@ REPLIES = {
     "EVAL return(redis.call('TS.READ','b',0,'BLOCK',0,1)) 0": "[[:20 +5]]",
     "EVAL return(redis.call('TS.READ','b',0,'BLOCK',0,2)) 0": "-ERR TSDB: blocking TS.READ",
 }
+
+
+@pytest.fixture
+def wide_gaps():
+    harness = Harness(redis_version="8.10")
+    for key in "xy":
+        for value in range(3):
+            harness.run(f"TS.ADD {key} {value * 400_000} {value} LABELS gaps wide")
+    return harness
 
 
 @pytest.fixture
@@ -109,3 +119,30 @@ def test_in_a_cluster():
         replies = ask(port, "ACL SETUSER u on nopass +@all ~a", "AUTH u x", query, "TS.QUERYLABELS LABELS")
         assert "read permission" in replies[2]
         assert replies[3] == '["k"]'
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "TS.RANGE x - + AGGREGATION min,max 1 EMPTY",
+        "TS.REVRANGE x 1 799999 AGGREGATION min,max 1 EMPTY",
+        "TS.RANGE x 1 399999 AGGREGATION min,max,twa 1 EMPTY",
+        "TS.MRANGE - + AGGREGATION avg 1 EMPTY FILTER gaps=wide",
+        "TS.MREVRANGE - + AGGREGATION avg 1 EMPTY FILTER gaps=wide GROUPBY gaps REDUCE sum",
+        "TS.NRANGE 2 x y - + AGGREGATION min max 1 EMPTY",
+        "TS.NREVRANGE 2 x y - + COUNT 600000 AGGREGATION min max 1 EMPTY",
+    ],
+)
+def test_too_many_empty_buckets_are_refused_before_any_is_made(wide_gaps, monkeypatch, line):
+    started = []
+    monkeypatch.setattr(Range, "of", lambda *arguments: started.append(arguments))
+    assert "empty buckets" in str(wide_gaps.run(line))
+    assert started == []
+
+
+@pytest.mark.parametrize(
+    ("words", "count"),
+    [("- + COUNT 3", 3), ("399999 400001", 3), ("- + FILTER_BY_VALUE 1 1", 1), ("800001 +", 0), ("9 1", 0)],
+)
+def test_empty_buckets_that_are_not_reported_do_not_count(wide_gaps, words, count):
+    assert len(wide_gaps.run(f"TS.RANGE x {words} AGGREGATION min,max,sum 1 EMPTY")) == count

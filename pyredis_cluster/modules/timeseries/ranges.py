@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, islice
 from typing import Final, TypeAlias
 
@@ -50,16 +50,40 @@ class Range:
     aggregators: Sequence[bytes] = ()
     offset: int = 0
     wants_empty: bool = False
-    empty_count: int = 0
-    """The empty buckets so far, for all series and aggregators of the request."""
+
+    @property
+    def looks_outside(self) -> bool:
+        """Whether the nearest samples beyond the ends of the range affect the result."""
+        if any(ALL_AGGREGATORS[name] is TimeWeighted for name in self.aggregators):
+            return True
+        return self.wants_empty and has(self.version, since.UNIFORM_BUCKETS)
 
     def of(self, series: Series, latest: Sample | None) -> list[Row]:
-        """The result for a series whose open bucket, if that is wanted, is `latest`. Raises CommandError."""
+        """The result for a series whose open bucket, if that is wanted, is `latest`."""
         samples = self._selected(series, latest)
         if self.buckets is None:
             return list(islice(samples, self.count))
         buckets = islice(_Aggregation(self, self.buckets, series).of(samples), self.count)
         return [(min(start + self.offset, INT64_MAX), *values) for start, values in buckets]
+
+    def least_empty_buckets(self, series: Series, latest: Sample | None) -> int:
+        """How many buckets of the result are empty even if each sample has its own, for all aggregators.
+
+        O(chunks), plus the samples that a filter skips at both ends.
+        """
+        if self.buckets is None or not self.wants_empty:
+            return 0
+        opposite = replace(self, is_reversed=not self.is_reversed)
+        outermost = [next(each._selected(series, latest), None) for each in (self, opposite)]
+        if self.looks_outside:
+            outermost += [series.before(self.start), series.after(self.end)]
+        times = [sample[0] for sample in outermost if sample]
+        if not times:
+            return 0
+        first = self.buckets.around(max(min(times), self.start))[1]
+        final = self.buckets.around(min(max(times), self.end))[1]
+        reported = min((final - first) // self.buckets.duration + 1, self.count)
+        return max(reported - series.sample_count - (latest is not None), 0) * len(self.aggregators)
 
     def _selected(self, series: Series, latest: Sample | None) -> Iterator[Sample]:
         if self.times is None:
@@ -78,6 +102,14 @@ class Range:
             return samples
         low, high = self.values
         return (sample for sample in samples if low <= sample[1] <= high)
+
+
+def results_of(requests: Sequence[tuple[Range, Series, Sample | None]]) -> list[list[Row]]:
+    """`Range.of` for each series of a command. Raises CommandError first if EMPTY would add too much."""
+    empty_count = sum(query.least_empty_buckets(series, latest) for query, series, latest in requests)
+    if empty_count > MOST_EMPTY_BUCKETS:
+        raise _TOO_MANY
+    return [query.of(series, latest) for query, series, latest in requests]
 
 
 class _Aggregation:
@@ -99,7 +131,7 @@ class _Aggregation:
     def of(self, samples: Iterator[Sample]) -> Iterator[tuple[int, list[float]]]:
         """The start and the values of each bucket."""
         query, sample = self._query, next(samples, None)
-        looks_outside = TimeWeighted in self._kinds or (self._is_uniform and query.wants_empty)
+        looks_outside = query.looks_outside
         previous = self._outside(is_later=query.is_reversed) if looks_outside else None
         while sample is not None:
             yield from self._gap(previous, sample)
@@ -193,10 +225,7 @@ class _Aggregation:
         early, late = sorted([previous, following])
         first = around(query.start)[1] if early[0] < query.start else around(early[0])[1] + duration
         final = around(query.end)[1] if late[0] > query.end else around(late[0])[1] - duration
-        ends = range(first, final + 1, duration)[:: -1 if query.is_reversed else 1][: query.count]
-        query.empty_count += len(ends) * len(self._kinds)
-        if query.empty_count > MOST_EMPTY_BUCKETS:
-            raise _TOO_MANY
+        ends = range(first, final + 1, duration)[:: -1 if query.is_reversed else 1]
         neighbours = self._neighbours(previous, following)
         for end in ends:
             start = max(end - duration, 0)

@@ -113,6 +113,11 @@ class Series(ModuleValue):
         return (chunk.times[-1], chunk.values[-1]) if chunk.times else None
 
     @property
+    def sample_count(self) -> int:
+        """The number of samples, including those that the retention hides. O(chunks)."""
+        return sum(len(chunk.times) for chunk in self.chunks)
+
+    @property
     def retained_from(self) -> int:
         """The lowest time within the retention. Older samples are hidden until their chunk is freed."""
         last = self.last
@@ -220,7 +225,7 @@ class Series(ModuleValue):
     def rdb_fields(self) -> Iterator[Sequence[Field]]:
         chunks = self.chunks
         yield self.key, self.retention, self.chunk_size, 2 if isinstance(chunks[0], CompressedChunk) else 1
-        yield *(self.last or (0, 0.0)), sum(len(chunk.times) for chunk in chunks)
+        yield *(self.last or (0, 0.0)), self.sample_count
         yield [[None, *POLICIES].index(self.policy), *([0] if self.source is None else [1, self.source])]
         yield self.ignored_interval, self.ignored_change
         yield len(self.labels), *chain.from_iterable(self.labels)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from itertools import takewhile
 
 from pyredis_cluster.execution.call import Call
@@ -41,10 +42,12 @@ def ts_nrange(call: Call, argv: list[bytes]) -> Reply:
     keys = argv[2 : 2 + count]
     options, aggregators = _split_aggregators(Words(call, [argv[0], *argv[2 + count :]], keys_end=1), count)
     query = range_of(Words(call, options, keys_end=1), 1)
+    ranges = [
+        (existing(call.db.read_any(key)), replace(query, aggregators=names))
+        for key, names in zip(keys, aggregators, strict=True)
+    ]
     columns: list[dict[int, float]] = []
-    for key, names in zip(keys, aggregators, strict=True):
-        query.aggregators = names
-        rows = samples_of(call, existing(call.db.read_any(key)), query)
+    for names, rows in zip(aggregators, samples_of(call, ranges), strict=True):
         for place in range(len(names) or 1):
             columns.append({row[0]: row[1 + place] for row in rows})
     times = sorted(set().union(*columns), reverse=query.is_reversed)[: query.count]

@@ -204,10 +204,11 @@ class _MRange(Query):
                 raise error("GROUPBY is not allowed when multiple aggregators are specified")
 
     def part(self, call: Call) -> list[Found]:
-        query, matching = self._range, _matching(call, self._filters)
+        query, matching = self._range, list(_matching(call, self._filters))
         if self._reducer and query.is_reversed and query.buckets:  # Groups are reversed only at the end.
             query = replace(query, is_reversed=False, count=INT64_MAX)
-        return [Found(each.key, each.labels, samples_of(call, each, query)) for each in matching]
+        results = samples_of(call, [(each, query) for each in matching])
+        return [Found(each.key, each.labels, rows) for each, rows in zip(matching, results, strict=True)]
 
     def merge(self, call: Call, found: list[Found]) -> Reply:
         _check_permission(call, found)

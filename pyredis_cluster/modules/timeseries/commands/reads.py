@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from array import array
+from collections.abc import Iterable
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
@@ -17,7 +18,7 @@ from pyredis_cluster.modules.timeseries.commands.declaring import (
     pairs_reply,
     sample_replies,
 )
-from pyredis_cluster.modules.timeseries.ranges import Range, Row
+from pyredis_cluster.modules.timeseries.ranges import Range, Row, results_of
 from pyredis_cluster.modules.timeseries.series import Series
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.reply import Reply, Status
@@ -40,9 +41,11 @@ def last_reply(call: Call, samples: list[Row]) -> Reply:
     return sample_replies(call, samples)[0] if samples else []
 
 
-def samples_of(call: Call, series: Series, query: Range) -> list[Row]:
-    """The result of a range."""
-    return query.of(series, _latest(call, series) if query.wants_latest else None)
+def samples_of(call: Call, ranges: Iterable[tuple[Series, Range]]) -> list[list[Row]]:
+    """The result of each range of a command. Raises CommandError."""
+    return results_of(
+        [(query, series, _latest(call, series) if query.wants_latest else None) for series, query in ranges]
+    )
 
 
 @command("TS.GET", READONLY, 2, 3)
@@ -64,7 +67,8 @@ def ts_range(call: Call, argv: list[bytes]) -> Reply:
     [[ALIGN time] AGGREGATION aggregator duration [BUCKETTIMESTAMP -|~|+] [EMPTY]], and TS.REVRANGE
     """
     series = existing(call.db.read_any(argv[1]))
-    return sample_replies(call, samples_of(call, series, range_of(Words(call, argv), 2)))
+    [rows] = samples_of(call, [(series, range_of(Words(call, argv), 2))])
+    return sample_replies(call, rows)
 
 
 @command("TS.INFO", READONLY, 2, 3)
