@@ -10,6 +10,7 @@ from pyredis_cluster import Cluster, Server
 from pyredis_cluster.config.loader import load_text
 from tests.modules.recorded import Talk, notation
 
+VECTOR = "TYPE FLOAT32 DIM 8 DISTANCE_METRIC L2"
 DATA = [
     "FT.CREATE i SCHEMA text TEXT name TEXT NOSTEM tag TAG CASESENSITIVE n NUMERIC SORTABLE"
     " v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2",
@@ -74,6 +75,13 @@ def test_old_bugs_of_queries(ask_stack, ask_8_0, query, old, new):
     ("words", "old", "new"),
     [
         ("i * GROUPBY 0 REDUCE FIRST_VALUE 3 @text BY @n AS x", "heart", "lung"),
+        ("i * GROUPBY 0 REDUCE AVG 1 @n AS x", "1", "1.5"),
+        ("i heart GROUPBY 0 REDUCE AVG 1 @n AS x", "0", "nan"),
+        ("i heart GROUPBY 0 REDUCE SUM 1 @n AS x", "0", "nan"),
+        ("i heart GROUPBY 0 REDUCE QUANTILE 2 @n 0.5 AS x", "0", "nan"),
+        ("i heart GROUPBY 0 REDUCE MIN 1 @n AS x", "0", "inf"),
+        ("i heart GROUPBY 0 REDUCE MAX 1 @text AS x", "0", "-inf"),
+        ("i heart GROUPBY 0 REDUCE STDDEV 1 @n AS x", "0", "0"),
         ("i lung APPLY day(4200000000) AS x", "4200076800", "4199990400"),
         ("""j * LOAD 1 t FILTER '@t!="x"' GROUPBY 0 REDUCE COUNT 0 AS x DIALECT 3""", "2", "1"),
     ],
@@ -127,6 +135,10 @@ def test_only_8_10_accepts(line):
     ("line", "error"),
     [
         ("FT.CREATE new SCHEMA '' TEXT", "cannot be empty"),
+        (f"FT.CREATE new SCHEMA w VECTOR HNSW 8 {VECTOR} RERANK TRUE", "disk-based"),
+        (f"FT.CREATE new SCHEMA w VECTOR SVS-VAMANA 8 {VECTOR} TRAINING_THRESHOLD 2048", "requires"),
+        (f"FT.CREATE new SCHEMA w VECTOR SVS-VAMANA 10 {VECTOR} COMPRESSION LVQ8 REDUCE 4", "LeanVec"),
+        (f"FT.ALTER i SCHEMA ADD w VECTOR SVS-VAMANA 8 {VECTOR} REDUCE 4", "LeanVec"),
         ("FT.CREATE new INDEXALL yes SCHEMA t TEXT", "Bad arguments for INDEXALL"),
         ("FT.CREATE new LANGUAGE malay SCHEMA t TEXT", "not supported"),
         ("FT.PROFILE i HYBRID QUERY SEARCH a VSIM @v $q", "not supported"),
@@ -135,6 +147,30 @@ def test_only_8_10_accepts(line):
 )
 def test_8_10_refuses(ask_8_10, line, error):
     assert error in ask_8_10(line)
+
+
+def test_leanvec_takes_all_options_of_compression():
+    options = "REDUCE 4 TRAINING_THRESHOLD 1024 COMPRESSION LeanVec4x8"
+    with filled("8.2") as ask:
+        assert ask(f"FT.CREATE new SCHEMA w VECTOR SVS-VAMANA 12 {VECTOR} {options}") == "+OK"
+
+
+@pytest.mark.parametrize("command", ["FT.ALIASADD", "FT.ALIASUPDATE"])
+def test_redis_8_refuses_an_alias_named_like_an_index(ask_8_0, command):
+    for alias in "ij":
+        assert ask_8_0(f"{command} {alias} i") == "-Alias conflicts with an existing index name"
+    with filled("7.4") as ask:
+        assert ask(f"{command} j i") == "+OK"
+
+
+def test_stored_definitions_are_restored_despite_the_rules_for_new_ones():
+    with Server(redis_version="8.10") as server, asking(server.port) as ask:
+        ask(f"FT._CREATEIFNX old SCHEMA w VECTOR SVS-VAMANA 8 {VECTOR} REDUCE 4")
+        ask("FT._ALIASADDIFNX old old")
+        snapshot = server.snapshot()
+        ask("FLUSHALL")
+        server.restore(snapshot)
+        assert ask("FT.ALIASLIST old") == '["old"]'
 
 
 def test_aliases_are_listed():
@@ -192,7 +228,7 @@ def test_collect(ask_8_10, words, entries):
         "FIELDS 0",
         "FIELDS 1 n",
         "FIELDS 1 @none",
-        "FIELDS * DISTINCT",
+        "FIELDS * DISTINCT DISTINCT",
         "FIELDS * LIMIT -1 1",
         "FIELDS * x",
     ],
@@ -201,10 +237,26 @@ def test_collect_refuses(ask_8_10, words):
     assert ask_8_10(collecting(words)).startswith("-")
 
 
+@pytest.mark.parametrize(
+    ("words", "values"),
+    [
+        ("FIELDS 1 @odd DISTINCT SORTBY 1 @odd", "01"),
+        ("FIELDS 1 @odd DISTINCT SORTBY 2 @odd DESC LIMIT 1 1", "0"),
+        ("FIELDS 1 @odd SORTBY 1 @odd", "011"),
+    ],
+)
+def test_distinct_collects_equal_entries_once(ask_8_10, words, values):
+    steps = f"APPLY strlen(@text)%2 AS odd GROUPBY 0 REDUCE COLLECT {len(words.split())} {words} AS x"
+    entries = " ".join(f'["odd" "{value}"]' for value in values)
+    assert ask_8_10(f"FT.AGGREGATE i * LOAD 1 @text {steps}") == f'[:1 ["x" [{entries}]]]'
+
+
 def test_collect_needs_its_version_and_unstable_features(ask_8_0):
     assert ask_8_0(collecting("FIELDS *")) == "-No such reducer: COLLECT"
     with filled("8.8") as ask:
         assert "search-enable-unstable-features" in ask(collecting("FIELDS *"))
+        ask("CONFIG SET search-enable-unstable-features yes")
+        assert "Unknown argument `DISTINCT`" in ask(collecting("FIELDS * DISTINCT"))
 
 
 def test_later_steps_get_collected_maps(ask_8_10):

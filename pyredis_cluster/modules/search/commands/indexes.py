@@ -5,7 +5,7 @@ The variants whose names end in IFNX or IFX do nothing where the others fail. Th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Iterable
 
 from pyredis_cluster.config.events import NOTIFY_GENERIC
 from pyredis_cluster.execution.call import Call
@@ -23,10 +23,10 @@ from pyredis_cluster.modules.search.commands.declaring import (
     on_shards,
 )
 from pyredis_cluster.modules.search.index.index import Index
-from pyredis_cluster.modules.search.schema.parsing import parse_definition, parse_fields
+from pyredis_cluster.modules.search.schema.definition import Field
+from pyredis_cluster.modules.search.schema.parsing import check_new_field, parse_definition, parse_fields
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import has
 
 
 def _with_variant(
@@ -46,10 +46,15 @@ def _fail(argv: list[bytes], error: CommandError) -> None:
         raise error
 
 
-def _check_names(call: Call, names: Container[bytes]) -> None:
-    """Redis 8.10 refuses a new field with an empty name. An AOF of an older version may still have one."""
-    if b"" in names and has(call.server.version, "8.10.0") and not call.session.obeys:
-        raise CommandError("Field name cannot be empty")
+def _is_replayed(call: Call, argv: list[bytes]) -> bool:
+    """Whether a request repeats a stored definition, which may be older than the rules for new ones."""
+    return call.session.obeys or argv[0].startswith(b"FT._")
+
+
+def _check_fields(call: Call, argv: list[bytes], fields: Iterable[Field]) -> None:
+    if not _is_replayed(call, argv):
+        for field in fields:
+            check_new_field(field, call.server.version)
 
 
 @_with_variant(
@@ -67,7 +72,7 @@ def create(call: Call, argv: list[bytes]) -> None:
     if argv[1] in catalog.indexes:
         return _fail(argv, CommandError("Index already exists"))
     definition = parse_definition(argv[1:], catalog.settings.version)
-    _check_names(call, definition.fields)
+    _check_fields(call, argv, definition.fields.values())
     catalog.create(definition, scans=b"SKIPINITIALSCAN" not in definition.flags)
     return changed(call, b"FT._CREATEIFNX", *argv[1:])
 
@@ -93,7 +98,7 @@ def alter(call: Call, argv: list[bytes]) -> None:
     if argv[0] != b"FT.ALTER" and rest.peek() in index.definition.fields:
         return
     fields = parse_fields(index.definition, rest, index.settings.version)
-    _check_names(call, fields.keys() - index.definition.fields.keys())
+    _check_fields(call, argv, [each for name, each in fields.items() if name not in index.definition.fields])
     index.check(fields)
     index.definition.fields = fields
     index.add_tables()
@@ -165,10 +170,18 @@ def _named(call: Call, name: bytes) -> Index:
     return catalog_of(call).indexes[name]
 
 
+def _check_alias(call: Call, argv: list[bytes]) -> None:
+    """Redis 8 refuses an alias that an index of the same name would hide."""
+    catalog = catalog_of(call)
+    if argv[1] in catalog.indexes and catalog.settings.is_redis_8 and not _is_replayed(call, argv):
+        raise CommandError("Alias conflicts with an existing index name")
+
+
 @_with_variant("ALIASADD", "IFNX", 3, CHANGES, "alias index", "Gives an index another name.")
 def add_alias(call: Call, argv: list[bytes]) -> None:
     """FT.ALIASADD alias index"""
     index = _named(call, argv[2])
+    _check_alias(call, argv)
     if _aliased(call, argv[1]) is not None:
         return _fail(argv, CommandError("Alias already exists"))
     index.definition.aliases.append(argv[1])
@@ -189,6 +202,7 @@ def delete_alias(call: Call, argv: list[bytes]) -> None:
 def update_alias(call: Call, argv: list[bytes]) -> None:
     """FT.ALIASUPDATE alias index"""
     index = _named(call, argv[2])
+    _check_alias(call, argv)
     if (before := _aliased(call, argv[1])) is not None:
         before.definition.aliases.remove(argv[1])
     index.definition.aliases.append(argv[1])

@@ -1,6 +1,6 @@
 """The COLLECT reducer, which makes a list of maps of the rows of a group:
 
-FIELDS <* | count @field ...> [SORTBY count @field [ASC | DESC] ...] [LIMIT offset count]
+FIELDS <* | count @field ...> [DISTINCT] [SORTBY count @field [ASC | DESC] ...] [LIMIT offset count]
 """
 
 from __future__ import annotations
@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.modules.search.arguments import MISSING, Arguments, bad, unsupported
+from pyredis_cluster.modules.search.arguments import MISSING, Arguments, bad
 from pyredis_cluster.modules.search.pipeline.expressions import MATCHED_TERMS
 from pyredis_cluster.modules.search.pipeline.reducers import Reducer
 from pyredis_cluster.modules.search.pipeline.steps import sort_keys_in, sorted_rows
-from pyredis_cluster.modules.search.pipeline.values import Row, Value
+from pyredis_cluster.modules.search.pipeline.values import Row, Value, distinct
+from pyredis_cluster.version import Version, has
 
 if TYPE_CHECKING:
     from pyredis_cluster.system import Random
@@ -20,12 +21,11 @@ if TYPE_CHECKING:
 _NAME: Final = b"COLLECT"
 
 
-def parse_collect(words: Sequence[bytes]) -> Reducer:
+def parse_collect(words: Sequence[bytes], version: Version) -> Reducer:
     """The reducer with these arguments. Raises CommandError."""
     rest = Arguments(words)
     names = _take_fields(rest)
-    if rest.accept(b"DISTINCT"):
-        raise unsupported("DISTINCT of COLLECT")
+    is_distinct = has(version, "8.10.0") and rest.accept(b"DISTINCT")
     keys = sort_keys_in(rest.counted(b"SORTBY")) if rest.accept(b"SORTBY") else []
     kept = slice(None)
     if rest.accept(b"LIMIT"):
@@ -35,7 +35,8 @@ def parse_collect(words: Sequence[bytes]) -> Reducer:
         raise bad(_NAME, b"Unknown argument `%b`" % rest.peek())
 
     def reduce(rows: Sequence[Row], _: Random) -> Value:
-        return [_entry(row, names) for row in sorted_rows(list(rows), keys)[kept]]
+        entries: list[Value] = [_entry(row, names) for row in sorted_rows(list(rows), keys)]
+        return (distinct(entries, is_redis_8=True) if is_distinct else entries)[kept]
 
     return Reducer(reduce, (*names, *dict(keys)))
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.modules.search.arguments import Arguments
-from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, identity_of, number_of
+from pyredis_cluster.modules.search.pipeline.values import Row, Value, compare, distinct, number_of
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
@@ -36,11 +36,19 @@ def _deviation(numbers: list[float]) -> float:
 
 
 _OF_NUMBERS: Final[dict[bytes, Callable[[list[float]], float]]] = {
-    b"SUM": lambda numbers: sum(numbers, 0.0),
-    b"MIN": lambda numbers: min(numbers, default=0.0),
-    b"MAX": lambda numbers: max(numbers, default=0.0),
+    b"SUM": sum,
+    b"MIN": min,
+    b"MAX": max,
     b"STDDEV": _deviation,
 }
+_WITHOUT_NUMBERS: Final = {
+    b"SUM": math.nan,
+    b"AVG": math.nan,
+    b"QUANTILE": math.nan,
+    b"MIN": math.inf,
+    b"MAX": -math.inf,
+}
+"""The results of Redis 8 for a group that has no number. All others are 0."""
 _OTHERS: Final = (
     b"AVG",
     b"COUNT_DISTINCT",
@@ -77,25 +85,38 @@ def parse_reducer(name: bytes, words: Sequence[bytes], is_redis_8: bool) -> Redu
 
 
 def _of_one(function: bytes, source: bytes, rest: Arguments, is_redis_8: bool) -> Reduce:
+    default = _WITHOUT_NUMBERS.get(function, 0.0) if is_redis_8 else 0.0
     if function in _OF_NUMBERS:
-        return lambda rows, _: _OF_NUMBERS[function](_numbers(rows, source))
-    if function == b"AVG":  # As in the real module, a row without a number counts as 0.
+        return _of_numbers(_OF_NUMBERS[function], source, default)
+    if function == b"AVG" and is_redis_8:
+        return _of_numbers(lambda numbers: sum(numbers) / len(numbers), source, default)
+    if function == b"AVG":  # In Search 2.10.5, a row without a number counts as 0.
         return lambda rows, _: sum(_numbers(rows, source)) / len(rows)
     if function == b"TOLIST":
-        return lambda rows, _: _distinct(rows, source, is_redis_8)
+        return lambda rows, _: distinct(_values(rows, source), is_redis_8)
     if function == b"QUANTILE":
         share = rest.number(function)
         if not 0 <= share <= 1:
             raise CommandError("Percentage must be between 0.0 and 1.0")
         if rest:
             rest.integer(b"<resolution>", 1)
-        return lambda rows, _: _quantile(sorted(_numbers(rows, source)), share)
+        return _of_numbers(lambda numbers: _quantile(sorted(numbers), share), source, default)
     if function == b"RANDOM_SAMPLE":
         size = rest.integer(b"<sample size>")
         if size > _LARGEST_SAMPLE:
             raise CommandError("Sample size too large")
         return lambda rows, random: _sample(_values(rows, source), size, random)
-    return lambda rows, _: float(sum(value is not None for value in _distinct(rows, source, is_redis_8)))
+    return lambda rows, _: float(
+        sum(each is not None for each in distinct(_values(rows, source), is_redis_8))
+    )
+
+
+def _of_numbers(calculate: Callable[[list[float]], float], source: bytes, default: float) -> Reduce:
+    def reduce(rows: Sequence[Row], _: Random) -> Value:
+        numbers = _numbers(rows, source)
+        return calculate(numbers) if numbers else default
+
+    return reduce
 
 
 def _first_value(source: bytes, rest: Arguments, is_redis_8: bool) -> Reducer:
@@ -130,15 +151,8 @@ def _numbers(rows: Sequence[Row], source: bytes) -> list[float]:
     return [number for number in map(number_of, _values(rows, source)) if number is not None]
 
 
-def _distinct(rows: Sequence[Row], source: bytes, is_redis_8: bool) -> list[Value]:
-    distinct: dict[object, Value] = {}
-    for value in _values(rows, source):
-        distinct.setdefault(identity_of(value, is_redis_8), value)
-    return list(distinct.values())
-
-
 def _quantile(ordered: list[float], share: float) -> float:
-    return ordered[max(math.ceil(share * len(ordered)) - 1, 0)] if ordered else 0.0
+    return ordered[max(math.ceil(share * len(ordered)) - 1, 0)]
 
 
 def _sample(values: list[Value], size: int, random: Random) -> list[Value]:

@@ -112,6 +112,14 @@ def identity_of(value: Value, is_redis_8: bool) -> object:
     return value
 
 
+def distinct(values: list[Value], is_redis_8: bool) -> list[Value]:
+    """The first of each set of equal values, in their order."""
+    first: dict[object, Value] = {}
+    for value in values:
+        first.setdefault(identity_of(value, is_redis_8), value)
+    return list(first.values())
+
+
 def reply_of(value: Value) -> Reply:
     """A value as it is sent."""
     if isinstance(value, Several):

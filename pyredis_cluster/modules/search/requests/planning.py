@@ -180,7 +180,7 @@ def _reducer(function: bytes, words: list[bytes], settings: Settings) -> Reducer
         return parse_reducer(function, words, settings.is_redis_8)
     if not settings[b"ENABLE_UNSTABLE_FEATURES"]:
         raise CommandError("COLLECT is an unstable feature. Set search-enable-unstable-features to yes")
-    return parse_collect(words)
+    return parse_collect(words, settings.version)
 
 
 def _take_order(step: Arrange, rest: Arguments) -> None:

@@ -140,13 +140,13 @@ class Definition:
         return [*words, b"SCHEMA", *[word for each in self.fields.values() for word in each.words()]]
 
     def requests(self) -> list[list[bytes]]:
-        """The requests that make the whole definition."""
+        """The requests that make the whole definition, in the forms that replicas get."""
         name = self.name
         synonyms = [
             [b"FT.SYNUPDATE", name, group, term] for term, groups in self.synonyms.items() for group in groups
         ]
         return [
-            [b"FT.CREATE", *self.words()],
+            [b"FT._CREATEIFNX", *self.words()],
             *synonyms,
-            *[[b"FT.ALIASADD", each, name] for each in self.aliases],
+            *[[b"FT._ALIASADDIFNX", each, name] for each in self.aliases],
         ]

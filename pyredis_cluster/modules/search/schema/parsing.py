@@ -132,6 +132,18 @@ def parse_fields(definition: Definition, rest: Arguments, version: Version) -> d
     return fields
 
 
+def check_new_field(field: Field, version: Version) -> None:
+    """Refuse a field that only stored definitions may still have."""
+    if not field.name and has(version, "8.10.0"):
+        raise CommandError("Field name cannot be empty")
+    tuning = field.vector.tuning if field.vector else {}
+    compression = tuning.get(b"COMPRESSION", b"NO_COMPRESSION").upper()
+    if b"TRAINING_THRESHOLD" in tuning and compression == b"NO_COMPRESSION":
+        raise CommandError("TRAINING_THRESHOLD requires COMPRESSION")
+    if b"REDUCE" in tuning and not compression.startswith(b"LEANVEC"):
+        raise CommandError("REDUCE requires a COMPRESSION of the type LeanVec")
+
+
 def _field(path: bytes, name: bytes, rest: Arguments, is_json: bool, version: Version) -> Field:
     if not rest:
         raise CommandError(b"Field `%b` does not have a type" % name)
@@ -181,6 +193,8 @@ def _vector_options(rest: Arguments, version: Version) -> VectorOptions:
     for taken in range(0, count, 2):
         if not rest:
             raise CommandError(f"Expected {count} parameters but got {taken}")
+        if algorithm == b"HNSW" and has(version, "8.10.0") and rest.accept(b"RERANK"):
+            raise CommandError("RERANK is only supported for disk-based vector indexes")
         name = rest.keyword((*_MANDATORY, *known))
         if not name:
             raise bad(b"algorithm " + algorithm, rest.peek())
