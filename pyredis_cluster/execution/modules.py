@@ -167,6 +167,11 @@ def general_categories(table: CategoryTable, name: str, flags: CommandFlag) -> C
     return Category.READ if CommandFlag.READONLY in flags else Category.WRITE
 
 
+def declare_uncached(commands: Group, names: str) -> None:
+    """Add the tip of Redis 8.10 that tells clients not to cache the replies. Whitespace separates `names`."""
+    commands.since("8.10.0", *names.split(), tips=("dont_cache",))
+
+
 class BareCommands(Additions):
     """Declares commands as many real modules do: without arity, and with keys that are read and written.
 

@@ -13,13 +13,14 @@ from pyredis_cluster.execution.declarations.command import (
     Handler,
 )
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
-from pyredis_cluster.execution.modules import BareCommands
+from pyredis_cluster.execution.modules import BareCommands, declare_uncached
 from pyredis_cluster.modules.json import Json
 from pyredis_cluster.modules.json.commands.access import touch
 from pyredis_cluster.protocol.errors import wrong_arity
 from pyredis_cluster.protocol.reply import Reply
 
 commands = BareCommands(Json, categories={})
+declare_uncached(commands, "JSON.DEBUG")
 
 _FIRST_KEY: Final = KeyRange(1)
 

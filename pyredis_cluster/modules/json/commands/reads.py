@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import READONLY
-from pyredis_cluster.execution.declarations.keyspec import KeyRange
+from pyredis_cluster.execution.declarations.keyspec import RO, KeyRange, KeyWord
 from pyredis_cluster.execution.documents import Node
 from pyredis_cluster.modules.json.budget import Budget, TooMuchWorkError
 from pyredis_cluster.modules.json.commands.access import (
@@ -20,7 +20,7 @@ from pyredis_cluster.modules.json.commands.access import (
     text_in,
     wrong_node,
 )
-from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.commands.declaring import command, commands
 from pyredis_cluster.modules.json.commands.formats import expanded, flattened, format_in
 from pyredis_cluster.modules.json.dialects import parse_path
 from pyredis_cluster.modules.json.nodes import TYPE_NAMES, size_of
@@ -253,3 +253,6 @@ def json_debug(call: Call, argv: list[bytes]) -> Reply:
         return 0 if is_legacy(call, argv, 3) else []
     reply: Reply = _selected(document, path_in(call, argv, 3), size_of)
     return reply
+
+
+commands.since("8.10.0", "JSON.DEBUG", keys=KeyWord(1, flags=RO, word="MEMORY"))

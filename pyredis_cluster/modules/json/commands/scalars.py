@@ -17,7 +17,7 @@ from pyredis_cluster.modules.json.commands.access import (
     refuses,
     update_each,
 )
-from pyredis_cluster.modules.json.commands.declaring import command
+from pyredis_cluster.modules.json.commands.declaring import command, commands
 from pyredis_cluster.modules.json.nodes import NUMBERS
 from pyredis_cluster.modules.json.numbers import computed, overflows, power
 from pyredis_cluster.modules.json.text import compact
@@ -98,3 +98,6 @@ def json_toggle(call: Call, argv: list[bytes]) -> Reply:
     return (
         compact(all_or_last(path, results, missing(path.text, "not a bool"))) if path.is_legacy else results
     )
+
+
+commands.since("8.10.0", "JSON.TOGGLE", drops=DENYOOM)

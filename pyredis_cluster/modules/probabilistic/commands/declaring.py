@@ -11,7 +11,7 @@ from pyredis_cluster.execution.declarations.command import (
     Handler,
 )
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
-from pyredis_cluster.execution.modules import BareCommands
+from pyredis_cluster.execution.modules import BareCommands, declare_uncached
 from pyredis_cluster.modules.probabilistic import Probabilistic
 from pyredis_cluster.modules.probabilistic.commands.categories import CATEGORIES
 from pyredis_cluster.modules.probabilistic.types.sketch import Sketch
@@ -22,6 +22,7 @@ from pyredis_cluster.protocol.reply import OK, Reply, Status
 _S = TypeVar("_S", bound=Sketch)
 
 commands = BareCommands(Probabilistic, CATEGORIES)
+declare_uncached(commands, "BF.DEBUG BF.INFO BF.SCANDUMP CF.DEBUG CF.INFO CF.SCANDUMP CMS.INFO TDIGEST.INFO")
 
 _OWN_CATEGORIES: Final = {"bf": "bloom", "cf": "cuckoo"}
 """The ACL categories of Redis 8 that differ from the prefix of their commands."""

@@ -7,10 +7,12 @@ from typing import Final
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import DENYOOM, READONLY, WRITE
+from pyredis_cluster.execution.declarations.keyspec import RO, RW, KeyCount, KeyRange
 from pyredis_cluster.modules.probabilistic.commands.declaring import (
     arity_error,
     changed,
     command,
+    commands,
     create,
     described,
     existing,
@@ -119,6 +121,9 @@ def tdigest_merge(call: Call, argv: list[bytes]) -> Reply:
     for each in kept + sources:
         digest.absorb(each)
     return create(call, argv[1], digest)
+
+
+commands.since("8.10.0", "TDIGEST.MERGE", keys=[KeyRange(1, flags=RW), KeyCount(2, flags=RO)])
 
 
 @command("TDIGEST.MIN", READONLY, 2, 2)

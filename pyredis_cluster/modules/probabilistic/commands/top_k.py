@@ -11,6 +11,7 @@ from pyredis_cluster.modules.probabilistic.commands.declaring import (
     arity_error,
     changed,
     command,
+    commands,
     create,
     described,
     existing,
@@ -102,10 +103,13 @@ def topk_query(call: Call, argv: list[bytes]) -> Reply:
 def topk_count(call: Call, argv: list[bytes]) -> Reply:
     """TOPK.COUNT key item [item ...]
 
-    It changes nothing, but the real module declares it as a write.
+    It changes nothing, but before Redis 8.10 it is declared as a write.
     """
     top = existing(call.db.read(argv[1], TopK), _NO_KEY)
     return [top.count(item) for item in argv[2:]]
+
+
+commands.since("8.10.0", "TOPK.COUNT", adds=READONLY, drops=WRITE)
 
 
 @command("TOPK.LIST", READONLY, 2, 3)

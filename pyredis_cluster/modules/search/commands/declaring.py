@@ -25,7 +25,7 @@ from pyredis_cluster.execution.declarations.command import (
     Command,
     CommandFlag,
 )
-from pyredis_cluster.execution.modules import ModuleCommands, general_categories
+from pyredis_cluster.execution.modules import ModuleCommands, declare_uncached, general_categories
 from pyredis_cluster.execution.waiting.shards import (
     MOST_ATTEMPTS,
     UNSETTLED,
@@ -59,6 +59,15 @@ class _SearchCommands(ModuleCommands):
 
 
 commands = _SearchCommands(Search.name, categories=(b"search",))
+declare_uncached(
+    commands,
+    """
+    FT.AGGREGATE FT.ALIASADD FT.ALIASDEL FT.ALIASLIST FT.ALIASUPDATE FT.ALTER FT.CREATE FT.DICTADD FT.DICTDEL
+    FT.DICTDUMP FT.DROPINDEX FT.EXPLAIN FT.EXPLAINCLI FT.GET FT.HYBRID FT.INFO FT.MGET FT.PROFILE FT.SEARCH
+    FT.SPELLCHECK FT.SUGADD FT.SUGDEL FT.SYNDUMP FT.SYNUPDATE FT.TAGVALS
+    FT._ALIASADDIFNX FT._ALIASDELIFX FT._ALTERIFNX FT._CREATEIFNX FT._DROPINDEXIFX FT._LIST
+    """,
+)
 
 PartOf = Callable[[Call, list[bytes]], Any]
 Merge = Callable[[Call, list[bytes], list[Any]], Reply]

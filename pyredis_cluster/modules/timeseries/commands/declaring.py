@@ -10,7 +10,7 @@ from typing import Final
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import CommandFlag, Handler
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
-from pyredis_cluster.execution.modules import BareCommands
+from pyredis_cluster.execution.modules import BareCommands, declare_uncached
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.modules.timeseries import TimeSeries
 from pyredis_cluster.modules.timeseries.commands.categories import CATEGORIES
@@ -21,6 +21,7 @@ from pyredis_cluster.protocol.errors import WRONG_TYPE, CommandError, wrong_arit
 from pyredis_cluster.protocol.reply import Reply, Status
 
 commands = BareCommands(TimeSeries, CATEGORIES)
+declare_uncached(commands, "TS.INFO TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYINDEX TS.QUERYLABELS TS.READ")
 
 _FIRST_KEY: Final = KeyRange(1)
 

@@ -67,7 +67,7 @@ def ts_read(call: Call, argv: list[bytes]) -> Reply:
     return call.block([argv[1]], options.timeout_ms, reply, Series, argv=again, needs_keys=True)
 
 
-commands.since("8.10.0", "TS.READ", arity=-3, keys=KeyRange(1, flags=RO), tips=("dont_cache",))
+commands.since("8.10.0", "TS.READ", arity=-3, keys=KeyRange(1, flags=RO))
 
 
 def wake_readers(call: Call, series: Series) -> None:

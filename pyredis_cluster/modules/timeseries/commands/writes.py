@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from pyredis_cluster.config.events import NOTIFY_MODULE
 from pyredis_cluster.execution.call import Call
-from pyredis_cluster.execution.declarations.command import DENYOOM, WRITE
+from pyredis_cluster.execution.declarations.command import DENYOOM, FAST, WRITE
 from pyredis_cluster.execution.declarations.keyspec import KeyRange
 from pyredis_cluster.modules.timeseries import TimeSeries, compaction, since
 from pyredis_cluster.modules.timeseries import settings as defaults
@@ -25,6 +25,7 @@ from pyredis_cluster.modules.timeseries.commands.arguments import (
 from pyredis_cluster.modules.timeseries.commands.declaring import (
     arity_error,
     command,
+    commands,
     default_policy,
     error,
     existing,
@@ -272,6 +273,9 @@ def ts_createrule(call: Call, argv: list[bytes]) -> Reply:
     db.changed(argv[1], NOTIFY_MODULE, b"ts.createrule:src")
     db.changed(argv[2], NOTIFY_MODULE, b"ts.createrule:dest")
     return OK
+
+
+commands.since("8.10.0", "TS.CREATERULE", adds=FAST, drops=DENYOOM)
 
 
 @command("TS.DELETERULE", WRITE, 3, 3)
