@@ -147,3 +147,18 @@ def test_a_wrong_option_is_a_usage_error(pytester: pytest.Pytester, line: str, m
     assert message in result.stderr.str()
     assert "Traceback" not in result.stderr.str()
     assert "Warning" not in result.stderr.str()
+
+
+def test_the_header_names_the_version_for_a_tag(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile(
+        """
+        import fakeredis
+
+        def test_version(redis_server):
+            assert redis_server.client().info()["redis_version"] == "7.4.7"
+            assert fakeredis.FakeRedis().info()["redis_version"] == "7.4.7"
+        """
+    )
+    result = run(pytester, "redis_version = redis:7-alpine", "-v", "--redis-replace-fakeredis")
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["pyredis-cluster: Emulating Redis 7.4.7 for redis:7-alpine."])
