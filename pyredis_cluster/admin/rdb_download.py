@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 import socket
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import BinaryIO
 
 from pyredis_cluster.admin.address import Address
@@ -26,6 +28,41 @@ While a node prepares the data, it sends a line every 10 s by default (`repl-pin
 _LINE_LIMIT = 4096
 _CHUNK = 1 << 16
 _MARK_SIZE = 40
+
+
+@dataclass(frozen=True, slots=True)
+class Transfer:
+    """The data that follows SYNC. It has a `size` if it comes from a file, and else ends with `mark`."""
+
+    size: int | None
+    mark: bytes = b""
+
+    @classmethod
+    def announced_by(cls, header: bytes) -> Transfer | None:
+        """The transfer that begins with this line. None if the line announces none."""
+        if header.startswith(b"$EOF:") and len(header) == len(b"$EOF:") + _MARK_SIZE:
+            return cls(None, header[-_MARK_SIZE:])
+        if header.startswith(b"$") and header[1:].isdigit():
+            return cls(int(header[1:]))
+        return None
+
+    def chunks(self, read: Callable[[int], bytes]) -> Iterator[bytes]:
+        """The data, without the mark. `read(n)` returns from 1 to n received bytes, or raises."""
+        if self.size is None:
+            yield from self._chunks_before_mark(read)
+            return
+        left = self.size
+        while left:
+            data = read(left)
+            left -= len(data)
+            yield data
+
+    def _chunks_before_mark(self, read: Callable[[int], bytes]) -> Iterator[bytes]:
+        held = b""
+        while (end := held.find(self.mark)) < 0:
+            yield held[:-_MARK_SIZE]
+            held = held[-_MARK_SIZE:] + read(_CHUNK)
+        yield held[:end]
 
 
 def download_rdb(address: Address, credentials: Credentials, path: str) -> int:
@@ -121,30 +158,8 @@ def _authenticate(stream: _Stream, credentials: Credentials) -> None:
 
 
 def _receive(stream: _Stream, file: BinaryIO) -> int:
-    header = stream.line()
-    if header.startswith(b"$EOF:") and len(header) == len(b"$EOF:") + _MARK_SIZE:
-        return _receive_until(stream, file, header[5:])
-    if not (header.startswith(b"$") and header[1:].isdigit()):
+    transfer = Transfer.announced_by(stream.line())
+    if transfer is None:
         raise AdminError(f"[ERR] Node {stream.address} sent an invalid reply to SYNC.")
-    left = size = int(header[1:])
-    while left:
-        data = stream.chunk(left)
-        file.write(data)
-        left -= len(data)
-    return size
-
-
-def _receive_until(stream: _Stream, file: BinaryIO, mark: bytes) -> int:
-    """Write all data before `mark` to the file and return its size. What follows the mark is not needed."""
-    size = 0
-    held = b""
-    while True:
-        held += stream.chunk(_CHUNK)
-        end = held.find(mark)
-        if end >= 0:
-            file.write(held[:end])
-            return size + end
-        safe = max(0, len(held) - _MARK_SIZE)
-        file.write(held[:safe])
-        size += safe
-        held = held[safe:]
+    file.writelines(transfer.chunks(stream.chunk))
+    return file.tell()
