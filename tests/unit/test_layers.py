@@ -102,9 +102,10 @@ CLI_ROOMS = (
 
 CLIENT_ROOMS = (
     ("arguments",),
-    ("cluster_mode",),
+    ("cluster_mode", "task"),
     ("ordering", "prompt"),
-    ("history", "lines", "modes"),
+    ("download", "history", "key_reports", "lines", "modes", "watching"),
+    ("scanning", "whole_file"),
     ("manual", "session"),
     ("routing",),
     ("connection", "output"),

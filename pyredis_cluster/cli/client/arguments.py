@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-import io
 import os
 import socket
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from pyredis_cluster.cli.client import modes
 from pyredis_cluster.cli.client.connection import (
     CONNECT_LIMIT_S,
     HIGHEST_PORT,
@@ -21,10 +18,10 @@ from pyredis_cluster.cli.client.connection import (
     Endpoint,
     NoConnectionError,
 )
-from pyredis_cluster.cli.client.lines import Interpreter
 from pyredis_cluster.cli.client.ordering import InOrder
 from pyredis_cluster.cli.client.output import Output, complain
 from pyredis_cluster.cli.client.session import RefusedError, Session, Settings
+from pyredis_cluster.cli.client.task import Task, carry_out
 from pyredis_cluster.cli.cluster_runner import (
     PASSWORD_VARIABLE,
     ask_password,
@@ -47,6 +44,7 @@ Examples:
   pyredis-cli -c -p 7000 set greeting hello
   pyredis-cli -x set photo < photo.png
   pyredis-cli --eval script.lua key1 key2 , argument1
+  pyredis-cli -h staging.example.com --rdb dump.rdb
   pyredis-cli --cluster check 127.0.0.1:7000
 """
 
@@ -67,22 +65,6 @@ def run_client(words: Sequence[str], program: str) -> int:
         return done.exit_code
     except click.Abort:
         raise KeyboardInterrupt from None
-
-
-@dataclass(frozen=True, slots=True)
-class _Task:
-    """The options that say what to do."""
-
-    words: tuple[str, ...]
-    times: int
-    reads_last_word: bool
-    fails_at_errors: bool
-    script: str | None
-    scans: bool
-    pattern: str | None
-    count: int
-    pipes: bool
-    pipe_timeout: float
 
 
 @click.command(cls=InOrder, context_settings={"allow_interspersed_args": False}, epilog=_EXAMPLES)
@@ -134,9 +116,11 @@ class _Task:
     type=click.FloatRange(0, 1e6),
     default=0,
     metavar="SECONDS",
-    help="Pause after each request.",
+    help="Pause after each request, or after 100 SCAN calls when looking for big or hot keys. "
+    "Also the period of --stat and --latency (default: 1) and of --latency-history (15).",
 )
 @click.option("-x", "reads_last_word", is_flag=True, help="Read the last argument from standard input.")
+@click.option("-X", "tag", metavar="TAG", help="Replace the argument TAG with standard input.")
 @click.option("-e", "fails_at_errors", is_flag=True, help="Exit with code 1 if COMMAND gets an error reply.")
 @click.option("--raw", is_flag=True, help="Print raw values; the default when output is piped.")
 @click.option(
@@ -168,14 +152,37 @@ class _Task:
     help="Run a Lua script. Separate its keys from its arguments with a comma, as in `key1 key2 , arg1`.",
 )
 @click.option("--scan", "scans", is_flag=True, help="List the server's keys.")
-@click.option("--pattern", metavar="PATTERN", help="With --scan, list only matching keys.")
+@click.option(
+    "--pattern", metavar="PATTERN", help="Limit --scan, --bigkeys, --memkeys or --hotkeys to matching keys."
+)
 @click.option(
     "--count",
     type=int,
     default=10,
     metavar="N",
-    help="Number of keys to request per SCAN call when using --scan.",
+    help="Number of keys to request per SCAN call.",
 )
+@click.option("--bigkeys", is_flag=True, help="Find the longest key of each type.")
+@click.option("--memkeys", is_flag=True, help="Find the key of each type that uses the most memory.")
+@click.option(
+    "--memkeys-samples",
+    type=click.IntRange(0),
+    default=0,
+    metavar="N",
+    help="Like --memkeys, but sample N elements of each key. Use 0 for the server's default.",
+)
+@click.option("--hotkeys", is_flag=True, help="Find the most used keys. Needs an LFU maxmemory-policy.")
+@click.option(
+    "--stat", is_flag=True, help="Print the server's keys, memory, clients and requests until Ctrl-C."
+)
+@click.option(
+    "--latency",
+    is_flag=True,
+    help="Time PING in milliseconds until Ctrl-C. With --raw, --csv or --json, print one line and exit.",
+)
+@click.option("--latency-history", is_flag=True, help="Like --latency, but start afresh after each period.")
+@click.option("--rdb", metavar="FILE", help="Download a snapshot to FILE, or to standard output with `-`.")
+@click.option("--functions-rdb", metavar="FILE", help="Like --rdb, but with only the functions and no keys.")
 @click.option("--pipe", "pipes", is_flag=True, help="Send raw Redis protocol from standard input.")
 @click.option(
     "--pipe-timeout",
@@ -194,9 +201,13 @@ def client(*, tls: TlsOptions | None, **options: Any) -> int:
     Without a command, it shows a prompt or reads commands from stdin. `--cluster help` lists the
     commands that create and manage a cluster.
     """
-    task = _Task(**{name: options[name] for name in _Task.__slots__})
+    task = Task(**{name: options[name] for name in Task.__slots__})
     if task.words and (task.scans or task.pipes):
         raise click.UsageError("--scan and --pipe take no command.")
+    if task.words and task.mode:
+        raise click.UsageError(f"{task.mode} takes no command.")
+    if task.tag is not None and not task.words:
+        raise click.UsageError("-X needs a command.")
     family = (
         socket.AF_INET if options["prefers_ipv4"] else socket.AF_INET6 if options["prefers_ipv6"] else None
     )
@@ -212,7 +223,7 @@ def client(*, tls: TlsOptions | None, **options: Any) -> int:
     endpoint = Endpoint(options["host"], options["port"], options["path"])
     with contextlib.closing(Session(endpoint, options["database"], settings, _output(options))) as session:
         try:
-            return 0 if _carry_out(task, session) else 1
+            return 0 if carry_out(task, session) else 1
         except (NoConnectionError, RefusedError) as error:
             complain(str(error))
             return 1
@@ -234,28 +245,3 @@ def _output(options: dict[str, Any]) -> Output:
         os.fsencode(options["end"]),
         shows_pushes=is_terminal if options["show_pushes"] is None else options["show_pushes"],
     )
-
-
-def _carry_out(task: _Task, session: Session) -> bool:
-    """Do what the options say. Returns whether it went well. Raises NoConnectionError and RefusedError."""
-    source = cast(io.BufferedIOBase, sys.stdin.buffer)
-    words = list(map(os.fsencode, task.words))
-    if task.pipes:
-        return modes.pipe(session, source, task.pipe_timeout)
-    if task.scans:
-        modes.scan(session, None if task.pattern is None else os.fsencode(task.pattern), task.count)
-    elif words[:1] and words[0].lower() == b"help":
-        Interpreter(session).show_help(words[1:])
-    elif words or task.script:
-        words += [source.read()] if task.reads_last_word else []
-        session.ends_at_errors = task.fails_at_errors
-        modes.run_command(
-            session, modes.eval_request(task.script, words) if task.script else words, task.times
-        )
-    elif sys.stdin.isatty() and sys.stdout.isatty():
-        from pyredis_cluster.cli.client.prompt import Prompt
-
-        Prompt(Interpreter(session)).run()
-    else:
-        Interpreter(session).run(lambda: source.readline() or None)
-    return True

@@ -11,7 +11,9 @@ from typing import Final
 
 import click
 
+from pyredis_cluster.cli.client.modes import NO_TAG
 from pyredis_cluster.cli.client.ordering import LACKING, InOrder
+from pyredis_cluster.cli.client.output import complain, text_of
 from pyredis_cluster.cli.cluster_runner import ClientOptions
 from pyredis_cluster.cli.cluster_subcommands import cluster, spread_weights
 
@@ -38,9 +40,16 @@ def run_cluster_command(client: click.Command, words: list[str], program: str) -
         return None
     general, rest = _separate(parser, words[at + 2 :], _OF_CALL if name == ["call"] else ())
     given = parser.make_context(program, first + general).params
+    if given["mode"]:
+        raise click.UsageError(f"{given['mode']} cannot be combined with {_CLUSTER}.")
     if given["reads_last_word"]:
         rest += [] if "--" in rest else ["--"]
-        rest.append(sys.stdin.buffer.read().decode(errors="surrogateescape"))
+        rest.append(text_of(sys.stdin.buffer.read()))
+    elif given["tag"] is not None:
+        if given["tag"] not in rest:
+            complain(NO_TAG)
+            return 1
+        rest = _with_value(rest, rest.index(given["tag"]), text_of(sys.stdin.buffer.read()))
 
     command = cluster.commands.get("".join(name))
     accepted = {each.opts[-1] for each in command.params} if command else set()
@@ -53,6 +62,17 @@ def run_cluster_command(client: click.Command, words: list[str], program: str) -
     others = ClientOptions(given["delimiter"], given["connect_limit_s"] or None)
     code = cluster.main([*name, *options, *rest], f"{program} {_CLUSTER}", standalone_mode=False, obj=others)
     return int(code or 0)
+
+
+def _with_value(words: list[str], at: int, value: str) -> list[str]:
+    """Replace the word at an index by `value`, after a `--` so that it cannot pass for an option."""
+    before, after = words[:at], words[at + 1 :]
+    if "--" in before:
+        return [*before, value, *after]
+    end = after.index("--") if "--" in after else len(after)
+    options = [word for word in after[:end] if word.startswith(_CLUSTER) or word == "-e"]
+    arguments = [word for word in after[:end] if word not in options]
+    return [*before, *options, "--", value, *arguments, *after[end + 1 :]]
 
 
 def _separate(parser: click.Command, words: list[str], kept: tuple[str, ...]) -> tuple[list[str], list[str]]:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 HIGHEST_PORT: Final = 65535
 CONNECT_LIMIT_S: Final = 10.0
+CLOSED: Final = "Server closed the connection"
 _POLL_S: Final = 0.1
 """The longest single wait for a socket. On Windows, Ctrl-C does not interrupt such a wait."""
 _CHUNK_BYTES: Final = 64 << 10
@@ -104,6 +105,12 @@ class Connection:
         del self._received[:count]
         return data
 
+    def read_some(self, most: int) -> bytes:
+        """The next bytes: at least one, and no more than `most`."""
+        while not self._received:
+            self._receive(_POLL_S)
+        return self.read(min(most, len(self._received)))
+
     def _receive(self, limit_s: float) -> bool:
         try:
             self._socket.settimeout(limit_s)
@@ -113,7 +120,7 @@ class Connection:
         except OSError as error:
             raise NoConnectionError(f"Error: {reason_of(error)}") from None
         if not data:
-            raise NoConnectionError("Error: Server closed the connection")
+            raise NoConnectionError(f"Error: {CLOSED}")
         self._received += data
         return True
 

@@ -12,9 +12,11 @@ from typing import Final
 from pyredis_cluster.cli.client.formats import formatted
 from pyredis_cluster.cli.client.output import complain, say, text_of, write
 from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.client.scanning import Scan
 from pyredis_cluster.cli.client.session import RefusedError, Session
 from pyredis_cluster.protocol.command_stream import encode_request
 
+NO_TAG: Final = "Using -X option but stdin tag not match."
 _CHUNK_BYTES: Final = 64 << 10
 _GLANCE_S: Final = 0.001
 
@@ -39,19 +41,11 @@ def eval_request(path: str, words: Sequence[bytes]) -> list[bytes]:
     return [b"EVAL", script, b"%d" % keys, *words[:keys], *words[keys + 1 :]]
 
 
-def scan(session: Session, pattern: bytes | None, count: int) -> None:
+def list_keys(session: Session, scan: Scan) -> None:
     """Print the keys of one server, each on a line. Raises RefusedError."""
-    options = [*([b"MATCH", pattern] if pattern is not None else []), b"COUNT", b"%d" % count]
     is_formatted = session.output.format == "formatted"
-    cursor = b"0"
-    while True:
-        reply = session.ask(b"SCAN", cursor, *options)
-        if len(reply.items) != 2:
-            raise RefusedError(f"SCAN error: {text_of(reply.text)}")
-        cursor, keys = reply.items[0].text, reply.items[1].items
+    for keys in scan.batches(session):
         write(b"".join([(formatted(key) if is_formatted else key.text) + b"\n" for key in keys]))
-        if cursor == b"0":
-            return
         time.sleep(session.settings.interval_s)
 
 

@@ -13,18 +13,31 @@ from pyredis_cluster.cli.urls import split_url
 FORMATS: Final = {"raw": "raw", "no_raw": "formatted", "as_json": "json", "csv": "csv"}
 """The format of the output for each option that chooses one."""
 LACKING: Final = """
-    -X --name --quoted-input --quoted-json --quoted-pattern --stat --latency --latency-history --latency-dist
-    --intrinsic-latency --lru-test --replica --slave --rdb --functions-rdb --bigkeys --memkeys --hotkeys
-    --memkeys-samples --keystats --keystats-samples --cursor --top --ldb --ldb-sync-mode --mono
+    --name --quoted-input --quoted-json --quoted-pattern --latency-dist --intrinsic-latency --lru-test
+    --replica --slave --keystats --keystats-samples --cursor --top --ldb --ldb-sync-mode --mono
 """
+_MODES: Final = {
+    "rdb": "--rdb",
+    "functions_rdb": "--functions-rdb",
+    "bigkeys": "--bigkeys",
+    "memkeys": "--memkeys",
+    "memkeys_samples": "--memkeys",
+    "hotkeys": "--hotkeys",
+    "stat": "--stat",
+    "latency": "--latency",
+    "latency_history": "--latency",
+}
+"""The mode that each option selects. A mode excludes all other work."""
+_OTHER_WORK: Final = {"scans": "--scan", "pipes": "--pipe", "script": "--eval", "tag": "-X"}
 _EXCLUSIVE: Final = (
+    ("reads_last_word", "tag", "-x and -X"),
     ("resp2", "resp3", "-2 and -3"),
     ("prefers_ipv4", "prefers_ipv6", "-4 and -6"),
 )
 
 
 class InOrder(click.Command):
-    """A command whose URLs set other options. Its function also gets `format`, the last one chosen."""
+    """A command whose URLs set other options. Its function also gets `format` and `mode`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         try:
@@ -39,6 +52,7 @@ class InOrder(click.Command):
         options, urls = ctx.params, iter(ctx.params.pop("urls"))
         usual = dict(options)
         options["format"] = None
+        options["mode"] = _mode_of([each.name or "" for each in order])
         for name in (each.name or "" for each in order):
             if name == "urls":
                 options |= _options_in(next(urls))
@@ -51,6 +65,17 @@ class InOrder(click.Command):
                 complain(f"Options {names} are mutually exclusive.")
                 ctx.exit(1)
         return rest
+
+
+def _mode_of(names: list[str]) -> str | None:
+    """The mode that the options with these names select, if any. Raises click.UsageError."""
+    modes = sorted({_MODES[name] for name in names if name in _MODES})
+    if not modes:
+        return None
+    mode, *others = modes + [_OTHER_WORK[name] for name in names if name in _OTHER_WORK]
+    if others:
+        raise click.UsageError(f"{mode} cannot be combined with {others[0]}.")
+    return mode
 
 
 def _options_in(text: str) -> dict[str, Any]:

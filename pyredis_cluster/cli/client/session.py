@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING, Final
@@ -53,6 +53,7 @@ class Session:
         """Whether an error reply raises RefusedError instead of being printed."""
         self.is_subscribed = False
         self._connection: Connection | None = None
+        self._is_signed_in = False
         self._wanted_database = database
         self._database = 0
         self._database_before_multi: int | None = None
@@ -80,7 +81,7 @@ class Session:
         """The connection, which is made if there is none. Raises NoConnectionError."""
         if self._connection is None:
             self._connection = Connection(self.endpoint, self.settings.tls, self.settings.dialing)
-            self._sign_in()
+            self._is_signed_in = self._sign_in()
         return self._connection
 
     def connect(self, endpoint: Endpoint | None = None) -> Connection:
@@ -88,6 +89,14 @@ class Session:
         self.close()
         self.endpoint = endpoint or self.endpoint
         return self.connection
+
+    def sign_in_afresh(self) -> bool:
+        """Make a new connection. Returns False, and says why, if the server refuses AUTH, SELECT or HELLO.
+
+        Raises NoConnectionError.
+        """
+        self.connect()
+        return self._is_signed_in
 
     def close(self) -> None:
         """Close the connection, if there is one."""
@@ -98,10 +107,15 @@ class Session:
 
     def ask(self, *request: bytes) -> Reply:
         """Send a request and return its reply without printing it. Raises NoConnectionError."""
-        self.connection.send(encode_request(*request))
-        while (reply := self.connection.reply()).kind is Kind.PUSH:
-            self.output.show_push(reply)
-        return reply
+        return next(self.ask_all([request]))
+
+    def ask_all(self, requests: Sequence[Sequence[bytes]]) -> Iterator[Reply]:
+        """Send the requests as a pipeline, and yield their replies. Raises NoConnectionError."""
+        self.connection.send(b"".join([encode_request(*request) for request in requests]))
+        for _ in requests:
+            while (reply := self.connection.reply()).kind is Kind.PUSH:
+                self.output.show_push(reply)
+            yield reply
 
     def run(self, request: Sequence[bytes], times: int = 1) -> None:
         """Send a request `times` times, or without end if that is negative, and print the replies.
@@ -124,13 +138,14 @@ class Session:
         """Wait for a message of a subscription or of MONITOR, and print it. Raises NoConnectionError."""
         self.output.show(self.connection.reply())
 
-    def _sign_in(self) -> None:
-        """Send AUTH, SELECT and HELLO as far as they are needed, and as long as the server accepts them."""
+    def _sign_in(self) -> bool:
+        """Send AUTH, SELECT and HELLO as far as they are needed. Returns False at the first refusal."""
         login = login_request(self.settings.user, self.settings.password)
         if login and not self._is_accepted("AUTH", *login):
-            return
-        if self._select() and self.settings.uses_resp3:
-            self._is_accepted("HELLO 3", b"HELLO", b"3")
+            return False
+        if not self._select():
+            return False
+        return not self.settings.uses_resp3 or self._is_accepted("HELLO 3", b"HELLO", b"3")
 
     def _select(self) -> bool:
         wanted = self._wanted_database

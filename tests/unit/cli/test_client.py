@@ -180,7 +180,14 @@ def test_a_pipe_without_replies_ends(redis_server, cli):
 @pytest.mark.parametrize(
     ("words", "cause"),
     [
-        ("--bigkeys", "lacks redis-cli's option --bigkeys"),
+        ("--latency-dist", "lacks redis-cli's option --latency-dist"),
+        ("--bigkeys --quoted-pattern a", "lacks redis-cli's option --quoted-pattern"),
+        ("--bigkeys --hotkeys", "--bigkeys cannot be combined with --hotkeys"),
+        ("--stat --scan", "--stat cannot be combined with --scan"),
+        ("--cluster help --rdb dump.rdb", "--rdb cannot be combined with --cluster"),
+        ("--stat get a", "--stat takes no command"),
+        ("--memkeys-samples -1", "not in the range"),
+        ("-X tag", "-X needs a command"),
         ("--scam", "No such option"),
         ("-p 0", "not in the range"),
         ("-u http://host", "must begin with redis://"),

@@ -1,0 +1,93 @@
+"""`--rdb` and `--functions-rdb`: fetch a snapshot, as a replica does."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Callable, Iterator
+
+from pyredis_cluster.admin.rdb_download import Transfer
+from pyredis_cluster.cli.client.connection import NoConnectionError
+from pyredis_cluster.cli.client.output import complain, text_of, write
+from pyredis_cluster.cli.client.session import RefusedError, Session
+from pyredis_cluster.cli.client.whole_file import whole_file
+from pyredis_cluster.protocol.command_stream import encode_request
+
+
+def download(session: Session, path: str, *, only_functions: bool) -> None:
+    """Write the server's snapshot to a file, or to standard output if `path` is `-`. Raises RefusedError."""
+    _configure(session, "capa", "eof")
+    _configure(session, "rdb-only", "1")
+    if only_functions and not _configure(session, "rdb-filter-only", "functions"):
+        raise RefusedError("Failed requesting functions only RDB from server, aborting")
+    transfer = _request_transfer(session)
+    amount = "bytes of bulk transfer until EOF marker" if transfer.size is None else f"{transfer.size} bytes"
+    complain(f"SYNC sent to master, writing {amount} to '{path}'")
+    size = _receive(session, transfer, write) if path == "-" else _save(session, transfer, path)
+    ending = f" after {size} bytes" if transfer.size is None else "."
+    complain(f"Transfer finished with success{ending}")
+
+
+def _configure(session: Session, option: str, value: str) -> bool:
+    """Send REPLCONF. Returns whether the server has accepted it; older ones lack some options."""
+    complain(f"sending REPLCONF {option} {value}")
+    try:
+        reply = session.ask(b"REPLCONF", option.encode(), value.encode())
+    except NoConnectionError:
+        raise RefusedError("\nI/O error") from None
+    if reply.is_error:
+        complain(f"REPLCONF {option} error: {text_of(reply.text)}")
+    return not reply.is_error
+
+
+def _request_transfer(session: Session) -> Transfer:
+    try:
+        with _progress("Waiting for the snapshot", None):
+            session.connection.send(encode_request(b"SYNC"))
+            header = session.connection.readline().strip(b"\n")
+    except NoConnectionError:
+        raise RefusedError("Error reading bulk length while SYNCing") from None
+    transfer = Transfer.announced_by(header.removesuffix(b"\r"))
+    if transfer is None:
+        raise RefusedError(f"SYNC with master failed: {text_of(header)}")
+    return transfer
+
+
+def _save(session: Session, transfer: Transfer, path: str) -> int:
+    failure = f"Error opening '{path}'"
+    try:
+        with whole_file(path) as file:
+            failure = "Error writing data to file"
+            return _receive(session, transfer, file.write)
+    except OSError as error:
+        raise RefusedError(f"{failure}: {error.strerror}") from None
+
+
+def _receive(session: Session, transfer: Transfer, store: Callable[[bytes], object]) -> int:
+    """Pass the snapshot to `store`, and return its size."""
+    size = 0
+    try:
+        with _progress("Receiving", transfer.size) as show_size:
+            for chunk in transfer.chunks(session.connection.read_some):
+                store(chunk)
+                size += len(chunk)
+                show_size(size)
+    except NoConnectionError:
+        raise RefusedError("I/O Error reading RDB payload from socket") from None
+    session.close()
+    return size
+
+
+@contextlib.contextmanager
+def _progress(label: str, total: int | None) -> Iterator[Callable[[int], None]]:
+    """Show a bar on standard error, if that is a terminal. Yields a function that sets the bytes done."""
+    if not sys.stderr.isatty():
+        yield lambda _: None
+        return
+    from rich.console import Console
+    from rich.progress import BarColumn, DownloadColumn, Progress, TimeElapsedColumn
+
+    columns = (label, BarColumn(), DownloadColumn(), TimeElapsedColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True, redirect_stdout=False) as bar:
+        task = bar.add_task(label, total=total)
+        yield lambda size: bar.update(task, completed=size)

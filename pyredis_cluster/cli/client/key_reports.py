@@ -1,0 +1,237 @@
+"""`--bigkeys`, `--memkeys` and `--hotkeys`: scan the keys of one server and report those that stand out.
+
+Ctrl-C ends the scan early, and the summary then covers the keys seen so far.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from pyredis_cluster.cli.client.connection import CLOSED, NoConnectionError
+from pyredis_cluster.cli.client.output import complain, say, text_of
+from pyredis_cluster.cli.client.replies import Kind, Reply
+from pyredis_cluster.cli.client.scanning import Scan
+from pyredis_cluster.cli.client.session import RefusedError, Session
+from pyredis_cluster.protocol.words import quote_word
+
+_MEASURES: Final = {
+    "string": ("STRLEN", "bytes"),
+    "list": ("LLEN", "items"),
+    "set": ("SCARD", "members"),
+    "hash": ("HLEN", "fields"),
+    "zset": ("ZCARD", "members"),
+    "stream": ("XLEN", "entries"),
+}
+"""For each type, the command that tells the size of a key, and the unit. Module types have neither."""
+_HOT_KEYS: Final = 16
+_SCANS_PER_PAUSE: Final = 100
+_KEYS_PER_NOTE: Final = 1_000_000
+_INTRODUCTION: Final = """
+# Scanning the entire keyspace to find {} as well as
+# average sizes per key type.  You can use -i 0.1 to sleep 0.1 sec
+# per 100 SCAN commands (not usually needed).
+"""
+
+
+class _Survey:
+    """A scan that counts its keys and prints its progress. Methods raise RefusedError."""
+
+    def __init__(self, session: Session, scan: Scan, subject: str) -> None:
+        self._session = session
+        self._scan = scan
+        self.sampled = 0
+        self._percent = 0.0
+        self._is_complete = False
+        try:
+            reply = session.ask(b"DBSIZE")
+        except NoConnectionError:
+            raise RefusedError("\nI/O error") from None
+        if reply.kind is not Kind.INTEGER:
+            raise RefusedError(f"Couldn't determine DBSIZE: {text_of(reply.text)}")
+        self._total = int(reply.text)
+        say(_INTRODUCTION.format(subject))
+
+    def batches(self) -> Iterator[list[bytes]]:
+        """The keys of each reply to SCAN."""
+        try:
+            for number, keys in enumerate(self._scan.batches(self._session), 1):
+                yield [key.text for key in keys]
+                self._percent = 100 * _ratio(self.sampled, self._total)
+                if number % _SCANS_PER_PAUSE == 0:
+                    time.sleep(self._session.settings.interval_s)
+        except NoConnectionError:
+            raise RefusedError("\nI/O error") from None
+        self._is_complete = True
+
+    def ask(self, subject: str, requests: Sequence[tuple[bytes, list[bytes]]]) -> list[Reply]:
+        """The replies to a pipeline. Each request comes after the name of its key, for error messages."""
+        replies: list[Reply] = []
+        try:
+            for reply in self._session.ask_all([request for _, request in requests]):
+                replies.append(reply)
+        except NoConnectionError as error:
+            name = text_of(requests[len(replies)][0])
+            reason = str(error).removeprefix("Error: ")
+            code = 3 if reason == CLOSED else 1  # the numbers of hiredis
+            raise RefusedError(f"Error getting {subject} for key '{name}' ({code}: {reason})") from None
+        return replies
+
+    def count_key(self) -> None:
+        """Count a key as sampled."""
+        self.sampled += 1
+        if self.sampled % _KEYS_PER_NOTE == 0:
+            self.note(f"Sampled {self.sampled} keys so far")
+
+    def note(self, text: str) -> None:
+        """Print a line after the percentage of keys that are done."""
+        say(f"[{self._percent:05.2f}%] {text}")
+
+    def begin_summary(self) -> None:
+        """Print the heading of the summary, and the number of keys."""
+        say("\n-------- summary -------\n")
+        show = say if self._is_complete else self.note
+        show(f"Sampled {self.sampled} keys in the keyspace!")
+
+
+@dataclass(slots=True)
+class _Tally:
+    """The keys of one type."""
+
+    name: str
+    command: str | None
+    unit: str
+    keys: int = 0
+    total_size: int = 0
+    biggest_size: int = 0
+    biggest_key: str = ""
+
+
+class BigKeys:
+    """Finds the biggest key of each type: by its length, or with `by_memory` by MEMORY USAGE.
+
+    `samples` is the number of elements that MEMORY USAGE looks at. With 0, the server chooses.
+    """
+
+    def __init__(self, *, by_memory: bool = False, samples: int = 0) -> None:
+        self._by_memory = by_memory
+        self._options = [b"SAMPLES", b"%d" % samples] if samples else []
+        self._tallies = {name: self._new_tally(name) for name in _MEASURES}
+        self._name_bytes = 0
+
+    def report(self, session: Session, scan: Scan) -> None:
+        """Scan the keys and print the report. Raises RefusedError."""
+        survey = _Survey(session, scan, "biggest keys")
+        try:
+            for keys in survey.batches():
+                tallies = self._tallies_of(survey, keys)
+                sizes = self._sizes_of(survey, tallies)
+                for key, tally in tallies.items():
+                    self._add(survey, tally, key, sizes.get(key, 0))
+        except KeyboardInterrupt:
+            pass
+        self._summarize(survey)
+
+    def _new_tally(self, name: str) -> _Tally:
+        if self._by_memory:
+            return _Tally(name, "MEMORY USAGE", "bytes")
+        return _Tally(name, *_MEASURES.get(name, (None, "?")))
+
+    def _tallies_of(self, survey: _Survey, keys: list[bytes]) -> dict[bytes, _Tally]:
+        """The tally for the type of each key that still exists."""
+        tallies = {}
+        replies = survey.ask("type", [(_as_c_string(key), [b"TYPE", key]) for key in keys])
+        for key, reply in zip(keys, replies, strict=True):
+            name = text_of(reply.text)
+            if reply.is_error:
+                raise RefusedError(f"TYPE returned an error: {name}")
+            if name != "none":
+                tallies[key] = self._tallies.setdefault(name, self._new_tally(name))
+        return tallies
+
+    def _sizes_of(self, survey: _Survey, tallies: dict[bytes, _Tally]) -> dict[bytes, int]:
+        """The size of each key that can be measured."""
+        commands = {key: tally.command for key, tally in tallies.items() if tally.command}
+        requests = [
+            (_as_c_string(key), [*command.encode().split(), key, *self._options])
+            for key, command in commands.items()
+        ]
+        sizes = {}
+        for key, reply in zip(commands, survey.ask("size", requests), strict=True):
+            if reply.kind is Kind.INTEGER:
+                sizes[key] = int(reply.text)
+            else:
+                name = text_of(_as_c_string(key))
+                complain(f"Warning:  {commands[key]} on '{name}' failed (may have changed type)")
+        return sizes
+
+    def _add(self, survey: _Survey, tally: _Tally, key: bytes, size: int) -> None:
+        tally.keys += 1
+        tally.total_size += size
+        self._name_bytes += len(key)
+        survey.count_key()
+        if size > tally.biggest_size:
+            tally.biggest_size, tally.biggest_key = size, text_of(quote_word(key))
+            survey.note(
+                f"Biggest {tally.name:<6} found so far '{tally.biggest_key}' with {size} {tally.unit}"
+            )
+
+    def _summarize(self, survey: _Survey) -> None:
+        survey.begin_summary()
+        average = _ratio(self._name_bytes, survey.sampled)
+        say(f"Total key length in bytes is {self._name_bytes} (avg len {average:.2f})\n")
+        for each in self._tallies.values():
+            if each.biggest_key:
+                say(f"Biggest {each.name:>6} found '{each.biggest_key}' has {each.biggest_size} {each.unit}")
+        say("")
+        for each in self._tallies.values():
+            percent = 100 * _ratio(each.keys, survey.sampled)
+            say(
+                f"{each.keys} {each.name}s with {each.total_size} {each.unit} "
+                f"({percent:05.2f}% of keys, avg size {_ratio(each.total_size, each.keys):.2f})"
+            )
+
+
+def report_hot_keys(session: Session, scan: Scan) -> None:
+    """Print the keys with the highest LFU counters. Raises RefusedError."""
+    survey = _Survey(session, scan, "hot keys")
+    hottest: list[tuple[int, str]] = []
+    try:
+        for keys in survey.batches():
+            for counter, name in _counters_of(survey, keys):
+                survey.count_key()
+                if counter > (hottest[-1][0] if len(hottest) == _HOT_KEYS else 0):
+                    hottest = sorted([*hottest, (counter, name)], key=lambda each: -each[0])[:_HOT_KEYS]
+                    survey.note(f"Hot key '{name}' found so far with counter {counter}")
+    except KeyboardInterrupt:
+        pass
+    survey.begin_summary()
+    for counter, name in hottest:
+        say(f"hot key found with counter: {counter}\tkeyname: {name}")
+
+
+def _counters_of(survey: _Survey, keys: list[bytes]) -> list[tuple[int, str]]:
+    """The LFU counter and the quoted name of each key."""
+    counters = []
+    replies = survey.ask("freq", [(quote_word(key), [b"OBJECT", b"FREQ", key]) for key in keys])
+    for key, reply in zip(keys, replies, strict=True):
+        name = text_of(quote_word(key))
+        if reply.is_error:
+            raise RefusedError(f"Error: {text_of(reply.text)}")
+        if reply.kind is Kind.INTEGER:
+            counters.append((int(reply.text), name))
+        else:
+            complain(f"Warning: OBJECT freq on '{name}' failed (may have been deleted)")
+            counters.append((0, name))
+    return counters
+
+
+def _as_c_string(key: bytes) -> bytes:
+    """The key up to its first zero byte, as some messages of redis-cli show it."""
+    return key.partition(b"\0")[0]
+
+
+def _ratio(part: int, whole: int) -> float:
+    return part / whole if whole else 0.0

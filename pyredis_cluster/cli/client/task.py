@@ -1,0 +1,100 @@
+"""Does what the command line of `pyredis-cli` asks for."""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+from dataclasses import dataclass
+from typing import cast
+
+from pyredis_cluster.cli.client import modes
+from pyredis_cluster.cli.client.key_reports import BigKeys, report_hot_keys
+from pyredis_cluster.cli.client.lines import Interpreter
+from pyredis_cluster.cli.client.scanning import Scan
+from pyredis_cluster.cli.client.session import RefusedError, Session
+from pyredis_cluster.cli.client.watching import show_latency, show_statistics
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """The options that say what to do."""
+
+    words: tuple[str, ...]
+    times: int
+    reads_last_word: bool
+    tag: str | None
+    fails_at_errors: bool
+    script: str | None
+    scans: bool
+    pattern: str | None
+    count: int
+    pipes: bool
+    pipe_timeout: float
+    mode: str | None
+    """The option that selects a report or a download, such as `--stat`."""
+    memkeys_samples: int
+    latency_history: bool
+    rdb: str | None
+    functions_rdb: str | None
+
+    @property
+    def scan(self) -> Scan:
+        """The options for SCAN."""
+        return Scan(None if self.pattern is None else os.fsencode(self.pattern), self.count)
+
+
+def carry_out(task: Task, session: Session) -> bool:
+    """Do what the options say. Returns whether it went well. Raises NoConnectionError and RefusedError."""
+    source = cast(io.BufferedIOBase, sys.stdin.buffer)
+    words = list(map(os.fsencode, task.words))
+    if (task.mode or task.pipes or task.scans) and not session.sign_in_afresh():
+        return False
+    if task.pipes:
+        return modes.pipe(session, source, task.pipe_timeout)
+    if task.mode:
+        _run_mode(task, session)
+    elif task.scans:
+        modes.list_keys(session, task.scan)
+    elif words[:1] and words[0].lower() == b"help":
+        Interpreter(session).show_help(words[1:])
+    elif words or task.script:
+        _run_command(task, session, words, source)
+    elif sys.stdin.isatty() and sys.stdout.isatty():
+        from pyredis_cluster.cli.client.prompt import Prompt
+
+        Prompt(Interpreter(session)).run()
+    else:
+        Interpreter(session).run(lambda: source.readline() or None)
+    return True
+
+
+def _run_command(task: Task, session: Session, words: list[bytes], source: io.BufferedIOBase) -> None:
+    if task.reads_last_word:
+        words.append(source.read())
+    elif task.tag is not None:
+        if task.tag not in task.words:
+            raise RefusedError(modes.NO_TAG)
+        words[task.words.index(task.tag)] = source.read()
+    session.ends_at_errors = task.fails_at_errors
+    modes.run_command(session, modes.eval_request(task.script, words) if task.script else words, task.times)
+
+
+def _run_mode(task: Task, session: Session) -> None:
+    match task.mode:
+        case "--bigkeys":
+            BigKeys().report(session, task.scan)
+        case "--memkeys":
+            BigKeys(by_memory=True, samples=task.memkeys_samples).report(session, task.scan)
+        case "--hotkeys":
+            report_hot_keys(session, task.scan)
+        case "--stat":
+            show_statistics(session)
+        case "--latency":
+            show_latency(session, keeps_history=task.latency_history)
+        case "--rdb" | "--functions-rdb":
+            # Imported here, because it needs modules that would slow down every other start.
+            from pyredis_cluster.cli.client.download import download
+
+            path = task.rdb or task.functions_rdb or ""
+            download(session, path, only_functions=task.rdb is None)

@@ -1,0 +1,161 @@
+"""`--stat` and `--latency`: poll a server, and reconnect whenever the connection is lost."""
+
+from __future__ import annotations
+
+import re
+import sys
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import count
+from typing import Final
+
+from pyredis_cluster.cli.client.connection import NoConnectionError
+from pyredis_cluster.cli.client.output import Format, say, text_of
+from pyredis_cluster.cli.client.replies import Reply
+from pyredis_cluster.cli.client.session import RefusedError, Session
+
+_HEADING: Final = (
+    "------- data ------ --------------------- load -------------------- - child -\n"
+    "keys       mem      clients blocked requests            connections          "
+)
+_ROWS_PER_HEADING: Final = 20
+_ACTIVITIES: Final = {"rdb_bgsave_in_progress": "SAVE", "aof_rewrite_in_progress": "AOF", "loading": "LOAD"}
+_LATENCY_LINES: Final[dict[Format, str]] = {
+    "formatted": "min: {}, max: {}, avg: {:.2f} ({} samples)",
+    "raw": "{} {} {:.2f} {}",
+    "csv": "{},{},{:.2f},{}",
+    "json": '{{"min": {}, "max": {}, "avg": {:.2f}, "count": {}}}',
+}
+_PING_PAUSE_S: Final = 0.01
+_RECONNECT_PAUSE_S: Final = 1
+_HISTORY_S: Final = 15
+
+if sys.platform == "win32":  # Its console may not understand escape sequences.
+    _CLEAR_LATENCY = _CLEAR_NOTICE = "\r" + " " * 70 + "\r"
+else:
+    _CLEAR_LATENCY, _CLEAR_NOTICE = "\x1b[0G\x1b[2K", "\r\x1b[0K"
+
+
+def show_statistics(session: Session) -> None:
+    """Print a row of figures from INFO at each interval, until Ctrl-C. Raises like `_polls`."""
+    requests_before = 0
+    for row, (reply, _) in enumerate(_polls(session, b"INFO", session.settings.interval_s or 1)):
+        info = text_of(reply.text)
+        if reply.is_error:
+            raise RefusedError(f"ERROR: {info}")
+        if row % _ROWS_PER_HEADING == 0:
+            say(_HEADING)
+        requests = _field(info, "total_commands_processed")
+        say(_row(info, f"{requests} (+{requests - requests_before if requests_before else 0})"))
+        requests_before = requests
+
+
+def _row(info: str, requests: str) -> str:
+    keys = sum(map(int, re.findall(r"(?m)^db[0-9]+:keys=([0-9]+)", info)))
+    memory = _short_size(_field(info, "used_memory"))
+    clients, blocked = _field(info, "connected_clients"), _field(info, "blocked_clients")
+    connections = _field(info, "total_connections_received")
+    activity = "+".join([label for name, label in _ACTIVITIES.items() if _field(info, name)])
+    return f"{keys:<11}{memory:<8} {clients:<8}{blocked:<8}{requests:<19} {connections:<12}{activity}"
+
+
+def _field(info: str, name: str) -> int:
+    """A number in the reply to INFO. It is 0 if the server does not report it, as a sentinel may not."""
+    found = re.search(rf"(?m)^{name}:([0-9]+)", info)
+    return int(found[1]) if found else 0
+
+
+def _short_size(size: int) -> str:
+    for unit, factor in ("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10):
+        if size >= factor:
+            return f"{size / factor:.2f}{unit}"
+    return f"{size}B"
+
+
+@dataclass(slots=True)
+class _Latencies:
+    """The round trips since `start_ms`."""
+
+    start_ms: int
+    min_ms: int = sys.maxsize
+    max_ms: int = 0
+    total_ms: int = 0
+    samples: int = 0
+
+    def add(self, latency_ms: int) -> None:
+        self.min_ms = min(self.min_ms, latency_ms)
+        self.max_ms = max(self.max_ms, latency_ms)
+        self.total_ms += latency_ms
+        self.samples += 1
+
+    def line(self, style: Format) -> str:
+        average_ms = self.total_ms / self.samples
+        return _LATENCY_LINES[style].format(self.min_ms, self.max_ms, average_ms, self.samples)
+
+
+def show_latency(session: Session, *, keeps_history: bool) -> None:
+    """Print how long PING takes. Raises like `_polls`.
+
+    The format for terminals updates one line until Ctrl-C. The others print one line after the interval, and
+    return. With `keeps_history`, every sample is printed, and the figures start afresh after each interval.
+    """
+    style = session.output.format
+    interval_s = session.settings.interval_s or (_HISTORY_S if keeps_history else 1)
+    latencies = _Latencies(_now_ms())
+    for _, latency_ms in _polls(session, b"PING", _PING_PAUSE_S):
+        latencies.add(latency_ms)
+        elapsed_s = (_now_ms() - latencies.start_ms) / 1000
+        if style == "formatted":
+            _draw(_CLEAR_LATENCY + latencies.line(style))
+        elif keeps_history:
+            say(latencies.line(style))
+        elif elapsed_s > interval_s:
+            say(latencies.line(style))
+            return
+        if keeps_history and elapsed_s > interval_s:
+            say(f" -- {elapsed_s:.2f} seconds range")
+            latencies = _Latencies(_now_ms())
+
+
+def _polls(session: Session, command: bytes, pause_s: float) -> Iterator[tuple[Reply, int]]:
+    """Send a command again and again. Yields each reply with the milliseconds it took, outages included.
+
+    Raises NoConnectionError if the first request gets no reply, and RefusedError if a later login fails.
+    """
+    for number in count():
+        start_ms = _now_ms()
+        try:
+            reply = session.ask(command)
+        except NoConnectionError:
+            if number == 0:
+                raise
+            reply = _ask_after_reconnecting(session, command)
+        yield reply, _now_ms() - start_ms
+        time.sleep(pause_s)
+
+
+def _ask_after_reconnecting(session: Session, command: bytes) -> Reply:
+    attempt = 0
+    while True:
+        attempt += 1
+        _draw(f"{_CLEAR_NOTICE}Reconnecting... {attempt}\r")
+        time.sleep(_RECONNECT_PAUSE_S)
+        try:
+            if not session.sign_in_afresh():
+                raise RefusedError("Could not reconnect.")
+            reply = session.ask(command)
+        except NoConnectionError:
+            continue
+        _draw(_CLEAR_NOTICE)
+        return reply
+
+
+def _draw(text: str) -> None:
+    """Print text with its control characters. It must not come from the server."""
+    sys.stdout.write(text)
+    sys.stdout.flush()
+
+
+def _now_ms() -> int:
+    return time.perf_counter_ns() // 1_000_000

@@ -1,0 +1,55 @@
+"""Writes a file completely or not at all."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import secrets
+import shutil
+import signal
+import sys
+from collections.abc import Iterator
+from typing import BinaryIO
+
+from pyredis_cluster.server.storage.files import force_to_disk, rename
+
+
+@contextlib.contextmanager
+def whole_file(path: str) -> Iterator[BinaryIO]:
+    """A temporary file that replaces `path` if the with-block succeeds, and is deleted otherwise.
+
+    An existing file keeps its permissions, and a symbolic link its target. Devices and pipes cannot be
+    replaced, so they are written directly. Raises OSError.
+    """
+    exists = os.path.exists(path)
+    if not os.path.basename(path) or (exists and not os.path.isfile(path)):
+        with open(path, "wb") as file:
+            yield file
+        return
+    if exists and not os.access(path, os.W_OK):
+        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), path)
+    target = os.path.realpath(path)
+    partial = os.path.join(os.path.dirname(target), f"temp-{secrets.token_hex(8)}.part")
+    with _unwinding_at_sigterm():
+        try:
+            with open(partial, "xb") as file:
+                if exists:
+                    shutil.copymode(target, partial)
+                yield file
+                file.flush()
+                force_to_disk(file.fileno())
+            rename(partial, target)
+        finally:
+            with contextlib.suppress(FileNotFoundError):
+                os.remove(partial)
+
+
+@contextlib.contextmanager
+def _unwinding_at_sigterm() -> Iterator[None]:
+    """Have SIGTERM raise SystemExit during the with-block, so that `finally` clauses run."""
+    before = signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)
