@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from pyredis_cluster import Server
 from pyredis_cluster.server.tls.certificates import create_certificates
 from tests.support.breaking import breaking
 from tests.support.ports import free_port, release_port
@@ -160,6 +161,15 @@ def test_a_missing_permission_is_reported_alike(clients, server, admin, command,
     assert b"NOPERM" in shown or b"Warning" in shown
 
 
+@pytest.mark.parametrize(
+    ("words", "expected"), [("--bigkeys", b"with 0 ?"), ("--memkeys", b"Biggest ReJSON-RL")]
+)
+def test_a_module_type_is_reported_alike(clients, words, expected):
+    with Server(redis_version="8.6") as server:
+        server.client().execute_command("JSON.SET", "document", "$", "[1]")
+        assert expected in compare(clients, server.port, words)[1]
+
+
 def test_hot_keys_need_an_lfu_policy(clients, server, admin):
     admin.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
     code, shown = compare(clients, server.port, "--hotkeys")
@@ -204,6 +214,7 @@ def test_a_broken_connection_fails_alike(clients, server, words, place):
 def test_statistics_have_the_same_columns(clients, server):
     def layout(line):
         """Each figure with its column. Memory and counters change from run to run."""
+        line = line.replace(b"K ", b"M ")
         return [(found.start(), shape(found[0])) for found in re.finditer(rb"\S+( \(\S+)?", line)]
 
     theirs, ours = (
