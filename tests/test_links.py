@@ -114,6 +114,10 @@ def is_stale(text: str) -> bool:
     return not known_words().issuperset(words)
 
 
+def without_first_column(table: re.Match[str]) -> str:
+    return re.sub(r"^\|.*?\|", "|", table[0], flags=re.MULTILINE)
+
+
 def module_tables(page: Path) -> dict[str, set[str]]:
     """For each folder with tables headed "module of `folder/`", the modules that these tables name."""
     named: dict[str, set[str]] = {}
@@ -125,7 +129,9 @@ def module_tables(page: Path) -> dict[str, set[str]]:
 
 @pytest.mark.parametrize("page", PAGES, ids=name_of)
 def test_names_of_code_exist(page: Path) -> None:
-    names = set(re.findall(r"`([^`]+)`", prose(page)))
+    # The first column of a table "in the Compose file" has the names of other projects.
+    text = re.sub(r"^\| in the Compose file.*\n(\|.*\n)+", without_first_column, prose(page), flags=re.M)
+    names = set(re.findall(r"`([^`]+)`", text))
     assert sorted(name for name in names if is_stale(name) and not FOREIGN_NAMES.fullmatch(name)) == []
 
 
