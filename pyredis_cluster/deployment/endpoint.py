@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Generic, Literal
 
 from pyredis_cluster.deployment.node import LocalNode
-from pyredis_cluster.deployment.place import MemberT, Place
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.server.errors import StartError, StateError
 
 OldConnections = Literal["keep", "close"]
@@ -36,9 +36,9 @@ class Endpoint(Generic[MemberT]):
     """The endpoint on `port`. Without sentinels, a primary is replaced after `down_after_s` of silence."""
 
     def __init__(
-        self, place: Place[MemberT], port: int, old_connections: OldConnections, down_after_s: float
+        self, node_host: NodeHost[MemberT], port: int, old_connections: OldConnections, down_after_s: float
     ) -> None:
-        self._place = place
+        self._node_host = node_host
         self.port = port
         self.old_connections = old_connections
         self.down_after_s = down_after_s
@@ -49,7 +49,7 @@ class Endpoint(Generic[MemberT]):
 
     @property
     def _loop(self) -> asyncio.AbstractEventLoop:
-        movable = self._place.movable
+        movable = self._node_host.movable
         return movable.for_servers if movable is not None else asyncio.get_running_loop()
 
     def now_s(self) -> float:
@@ -66,9 +66,9 @@ class Endpoint(Generic[MemberT]):
     async def _give_to(self, new: MemberT) -> None:
         old = self.holder
         if old is not None and old is not new:
-            if old.is_up or self._place.is_local:
+            if old.is_up or self._node_host.is_local:
                 await old.call(_give_up, self.old_connections)
-            self._place.timeline.add(f"{new.host}:{new.port}", "endpoint_moved", port=self.port)
+            self._node_host.timeline.add(f"{new.host}:{new.port}", "endpoint_moved", port=self.port)
         self.holder = new
         await new.call(_take, self.port)
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.execution.acl.access import refusal_in_exec
 from pyredis_cluster.execution.clients.gate_bits import GATE_MULTI, GATE_REPLY, GATE_RESTRICTED
 from pyredis_cluster.execution.declarations.command import CommandFlag
 from pyredis_cluster.execution.gate import call_nested
 from pyredis_cluster.execution.table import Entry, Measurement
-from pyredis_cluster.moved import keep_old_names
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.protocol.reply import NO_REPLY, Raw, Replies, Reply, encode_into

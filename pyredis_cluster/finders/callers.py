@@ -9,7 +9,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.finders.project import PROJECT, Place, Role
+from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.senders import Stack, connections_in, senders_of
 from pyredis_cluster.version import TOOL_NAME
 
@@ -51,9 +51,9 @@ class Caller(NamedTuple):
     has_keepalive: bool = False
 
     @property
-    def place(self) -> Place | None:
+    def place(self) -> SourceLocation | None:
         """The call site, if it is known."""
-        return Place(self.source, self.function) if self.source else None
+        return SourceLocation(self.source, self.function) if self.source else None
 
     @property
     def called(self) -> str:
@@ -118,8 +118,8 @@ def _caller_in(stack: Stack) -> Caller:
         is_own=_is_test(source) or is_set_up,
         test=test,
         is_of_suite=_is_in_tests(source),
-        path=tuple(map(Place.of, _path_to(source, frames))),
-        in_packages=tuple(map(Place.of, reversed(package_frames))),
+        path=tuple(map(SourceLocation.of, _path_to(source, frames))),
+        in_packages=tuple(map(SourceLocation.of, reversed(package_frames))),
         wrapper=_wrapper_among(wrapper_frames, source),
         client=settings.client,
         timeout_s=settings.timeout_s,

@@ -149,14 +149,14 @@ class Project:
         return spellings[0]
 
 
-class Place(NamedTuple):
+class SourceLocation(NamedTuple):
     """A line such as `shop.py:31`, and its function, such as `shop.py::Cart.pay`."""
 
     line: str
     function: str
 
     @classmethod
-    def of(cls, frame: FrameType, line: int = 0) -> Place:
+    def of(cls, frame: FrameType, line: int = 0) -> SourceLocation:
         """A line of a frame's function; by default the current one."""
         return cls(PROJECT.line_of(frame, line), PROJECT.function_of(frame))
 

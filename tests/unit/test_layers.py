@@ -1,4 +1,4 @@
-"""Checks that the imports follow the layers in docs/architecture.md."""
+"""Rules of docs/architecture.md for imports and private names. `.importlinter` has the layers themselves."""
 
 from __future__ import annotations
 
@@ -20,182 +20,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.smoke]
 PACKAGE = "pyredis_cluster"
 ROOT = Path(pyredis_cluster.__file__).parent
 
-LAYERS = (
-    ("cli",),
-    ("testing", "admin"),
-    ("finders",),
-    ("deployment",),
-    ("server",),
-    ("sentinel",),
-    ("cluster",),
-    ("modules",),
-    ("commands",),
-    ("scripting",),
-    ("execution",),
-    ("replication",),
-    ("persistence",),
-    ("keyspace",),
-    ("config",),
-    ("diagnosis",),
-    ("protocol",),
-    (
-        "system",
-        "socket_errors",
-        "version",
-        "moved",
-        "own_modules",
-        "module_finder",
-        "printable",
-        "thread_stack",
-    ),
-)
-"""The layers from top to bottom. A module may import from its own layer and from those below it."""
-
-SERVER_ROOMS = (
-    ("server",),
-    ("loop_load", "stopping"),
-    ("aof", "cluster", "faults", "information", "reconfigure", "replication", "sentinel"),
-    ("tls",),
-    ("clients", "oom_score", "process", "storage", "unsupported", "users"),
-    ("net",),
-    ("config_file", "cron", "errors", "freeze", "log", "logo", "migrate", "stalls", "system_clock"),
-    ("log_formats", "real_time", "turns"),
-)
-"""The packages and modules of `server/`, from the top. Each may only import from those after it."""
-
-COMMAND_ROOMS = (
-    ("config_checks",),
-    ("acl", "bitmaps", "clients", "debug", "fault", "geo", "hashes", "lists", "replication", "sentinel"),
-    (
-        "arrays",
-        "hyperloglog",
-        "persistence",
-        "pubsub",
-        "scripting",
-        "sets",
-        "sorted_sets",
-        "streams",
-        "strings",
-    ),
-    ("server", "transactions"),
-    ("cluster",),
-    ("info", "keys"),
-    ("arguments", "registry"),
-    ("index",),
-)
-"""The packages and modules of `commands/`, in the same way."""
-
-CLI_ROOMS = (
-    ("health", "main"),
-    ("commands",),
-    ("node_lookup", "run"),
-    ("status", "up"),
-    ("web",),
-    ("client",),
-    ("cluster_subcommands",),
-    ("cluster_runner", "redis_server"),
-    ("configuration", "crash_report", "garbage_collection", "preload", "terminal"),
-    ("chores", "exit_codes", "help_groups", "keys", "parent", "signals", "taken_ports", "texts", "urls"),
-)
-"""The packages and modules of `cli/`, from the top. Each may only import from those after it."""
-
-
-CLIENT_ROOMS = (
-    ("arguments",),
-    ("cluster_mode", "task"),
-    ("ordering", "prompt"),
-    ("download", "history", "key_reports", "lines", "modes", "watching"),
-    ("scanning", "whole_file"),
-    ("manual", "session"),
-    ("routing",),
-    ("connection", "output"),
-    ("formats",),
-    ("replies",),
-)
-"""The modules of `cli/client/`, in the same way."""
-
-WEB_ROOMS = (
-    ("page",),
-    ("browser_tab", "server"),
-    ("event_stream",),
-    ("exchange",),
-    ("page_state",),
-    ("actions",),
-    ("stepping",),
-    ("console", "plans", "source", "traffic"),
-    ("client", "frame", "pace", "taps", "watched_nodes"),
-)
-"""The modules of `cli/web/`, in the same way."""
-
-UP_ROOMS = (
-    ("arguments", "run"),
-    ("with_page",),
-    ("hosting",),
-    ("own_ports",),
-    ("detached_logs",),
-    ("detaching",),
-    ("processes",),
-    ("launch",),
-    ("local", "node"),
-    ("fleet",),
-    ("completeness",),
-    ("member",),
-    ("moved_keys", "obstacles", "seed_directory", "sentinel_backup"),
-    ("progress", "saved_nodes"),
-    ("logs", "report", "sentinels"),
-    ("data", "free_ports", "options"),
-    ("files", "home", "login", "own_file", "scratch"),
-    ("shape",),
-)
-"""The modules of `cli/up/`, in the same way."""
-
-DEPLOYMENT_ROOMS = (
-    ("control",),
-    ("shapes",),
-    ("endpoint",),
-    ("cluster", "partitions", "place", "processes", "seeding", "surveying"),
-    ("readiness",),
-    ("node",),
-    ("profiles", "seed"),
-    ("data", "events", "faults", "time"),
-    ("environment", "local_client", "ports", "waiting"),
-)
-"""The packages and modules of `deployment/`, in the same way."""
-
-FINDER_ROOMS = (
-    ("from_options",),
-    ("options",),
-    ("names", "race_search", "search", "strict"),
-    ("time_share",),
-    ("cluster_check", "engine"),
-    ("report",),
-    ("guard", "judge"),
-    ("plan",),
-    ("inject",),
-    ("baseline", "record", "remote_callers"),
-    ("frameworks",),
-    ("points", "values"),
-    ("faults",),
-    ("command_sets", "private_names"),
-    ("callers",),
-    ("senders",),
-    ("project",),
-)
-
-TESTING_ROOMS = (
-    ("plugin",),
-    ("fakeredis_adapter",),
-    ("finding",),
-    ("fixtures", "virtual_time"),
-    ("servers",),
-    ("handles",),
-    ("clients",),
-    ("loop_thread",),
-    ("direct", "forking", "simulation"),
-    ("finalizers", "loops", "settings"),
-)
-"""The packages and modules of `testing/`, in the same way. Handles and clients name their servers' types."""
-
 EXECUTION_CORE = {
     *("call", "configuration", "gate", "server_state", "session", "transaction"),
     *("acl.access", "clients.buffer_cron", "clients.line", "clients.memory", "faults.replies"),
@@ -213,8 +37,6 @@ EXECUTION_CORE = {
     *("waiting.acknowledgements", "waiting.blocking", "waiting.later_reply", "waiting.shards"),
 }
 """The modules of `execution/` that may know `ServerState`, `Session` or `Call`. Others get what they use."""
-
-RANKS = {name: rank for rank, names in enumerate(LAYERS) for name in names}
 
 WITH_IO = {"cli", "testing", "finders", "deployment", "admin", "server", "socket_errors"}
 
@@ -251,16 +73,15 @@ POSIX_ONLY = {"fcntl", "grp", "posix", "pty", "pwd", "resource", "syslog", "term
 
 
 class Import(NamedTuple):
-    """An import of `module` in the file `importer`. `is_for_types`: only type checkers see the import."""
+    """An import of `module` in the file `importer`."""
 
     importer: Path
     line: int
     module: str
-    is_for_types: bool
 
     @property
     def layer(self) -> str:
-        """The layer of the importing module, which is one of the names in `LAYERS`."""
+        """The layer of the importing module, such as `cli`."""
         return parts_of(self.importer)[0]
 
     @property
@@ -273,20 +94,16 @@ class Import(NamedTuple):
         return f"{self.importer.relative_to(ROOT)}:{self.line} imports {self.module}"
 
 
-def imports_of(path: Path, node: ast.AST, is_for_types: bool = False) -> Iterator[Import]:
+def imports_of(path: Path, node: ast.AST) -> Iterator[Import]:
     """All imports of a module or statement, including those within functions."""
     if isinstance(node, ast.Import):
-        yield from (Import(path, node.lineno, alias.name, is_for_types) for alias in node.names)
+        yield from (Import(path, node.lineno, alias.name) for alias in node.names)
     elif isinstance(node, ast.ImportFrom):
         assert node.level == 0, f"{path}: a relative import"
-        yield from (
-            Import(path, node.lineno, f"{node.module}.{each.name}", is_for_types) for each in node.names
-        )
-    elif isinstance(node, ast.If):
-        is_for_types |= getattr(getattr(node.test, "operand", node.test), "id", "") == "TYPE_CHECKING"
+        yield from (Import(path, node.lineno, f"{node.module}.{each.name}") for each in node.names)
     for block in ("body", "orelse", "finalbody", "handlers", "cases"):
         for statement in getattr(node, block, ()):
-            yield from imports_of(path, statement, is_for_types)
+            yield from imports_of(path, statement)
 
 
 @cache
@@ -310,57 +127,6 @@ def trees() -> dict[Path, ast.Module]:
 def imports(trees: dict[Path, ast.Module]) -> list[Import]:
     """All imports of the package."""
     return [each for path, tree in trees.items() for each in imports_of(path, tree)]
-
-
-def test_each_module_belongs_to_a_layer(imports: list[Import]) -> None:
-    assert {each.layer for each in imports} - set(RANKS) == set()
-    assert {each.imported_layer for each in imports} - set(RANKS) == {""}
-
-
-def test_imports_point_downward_even_those_for_types(imports: list[Import]) -> None:
-    own = [each for each in imports if each.imported_layer]
-    assert len(own) > 500
-    assert [str(each) for each in own if RANKS[each.imported_layer] < RANKS[each.layer]] == []
-
-
-@pytest.mark.parametrize(
-    ("package", "rooms"),
-    [
-        ("server", SERVER_ROOMS),
-        ("commands", COMMAND_ROOMS),
-        ("deployment", DEPLOYMENT_ROOMS),
-        ("finders", FINDER_ROOMS),
-        ("testing", TESTING_ROOMS),
-        ("cli", CLI_ROOMS),
-        ("cli/client", CLIENT_ROOMS),
-        ("cli/up", UP_ROOMS),
-        ("cli/web", WEB_ROOMS),
-    ],
-)
-def test_rooms_import_downward(
-    imports: list[Import], package: str, rooms: tuple[tuple[str, ...], ...]
-) -> None:
-    ranks = {name: rank for rank, names in enumerate(rooms) for name in names}
-    files = [path.relative_to(ROOT / package) for path in (ROOT / package).rglob("*.py")]
-    assert {path.with_suffix("").parts[0] for path in files} - {"__init__"} == set(ranks)
-    prefix = f"{PACKAGE}.{package.replace('/', '.')}."
-    upward = []
-    for each in imports:
-        # Every module of `server/` may import `server/server.py`: some of them work with the whole server.
-        if each.module.startswith(f"{PACKAGE}.server.server."):
-            continue
-        if package == "testing" and each.is_for_types:
-            continue
-        if each.module.startswith(prefix) and each.importer.is_relative_to(ROOT / package):
-            importer = each.importer.relative_to(ROOT / package).with_suffix("").parts[0]
-            imported = each.module.removeprefix(prefix).partition(".")[0]
-            if importer not in (imported, "__init__") and ranks[importer] >= ranks[imported]:
-                upward.append(str(each))
-    assert upward == []
-
-
-def test_the_command_line_uses_nothing_that_is_for_tests_in_python(imports: list[Import]) -> None:
-    assert [str(each) for each in imports if (each.layer, each.imported_layer) == ("cli", "testing")] == []
 
 
 def private_uses_in(tree: ast.Module) -> Iterator[str]:
@@ -423,9 +189,8 @@ def test_only_the_core_of_execution_knows_the_whole_server(imports: list[Import]
     assert knowing == EXECUTION_CORE
 
 
-def test_nothing_outside_a_module_names_it(imports: list[Import]) -> None:
-    assert [str(each) for each in imports if each.imported_layer == "modules" != each.layer] == []
-    outside = set(ROOT.rglob("*.py")) - set((ROOT / "modules").rglob("*.py")) - {ROOT / "moved.py"}
+def test_nothing_outside_a_module_names_it() -> None:
+    outside = set(ROOT.rglob("*.py")) - set((ROOT / "modules").rglob("*.py")) - {ROOT / "_compat/moved.py"}
     assert [path for path in outside if re.search("vector.?set|vset", path.read_text("utf-8"), re.I)] == []
 
 
@@ -439,7 +204,7 @@ def test_only_the_shell_and_the_command_line_touch_the_outside_world(imports: li
     # This module only converts dates. It reads no clock.
     pure = [each for each in pure if each.importer != ROOT / "modules/search/pipeline/dates.py"]
     # This one only needs `sys.modules`.
-    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "own_modules.py", "sys")]
+    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "_compat/own_modules.py", "sys")]
     # This one only asks for the size of the stack.
     pure = [each for each in pure if each.importer != ROOT / "thread_stack.py"]
     assert [str(each) for each in pure if each.module.partition(".")[0] in IMPURE] == []

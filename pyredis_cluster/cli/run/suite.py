@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.run.command import Command, end_as
 from pyredis_cluster.cli.up.free_ports import first_free
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
-from pyredis_cluster.cli.up.options import Wanted, plan
+from pyredis_cluster.cli.up.options import UpRequest, plan
 from pyredis_cluster.cli.up.report import complain, endpoints_of, not_ready
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
@@ -82,7 +82,7 @@ async def run_once(suite: Suite) -> int:
 
 
 def run_suite(
-    wanted: Wanted,
+    wanted: UpRequest,
     words: Sequence[str],
     templates: Mapping[str, str],
     tool: Callable[[Suite], Awaitable[int]] = run_once,

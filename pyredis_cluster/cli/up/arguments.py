@@ -13,7 +13,7 @@ import click
 from click.core import ParameterSource
 
 from pyredis_cluster.cli.help_groups import Heading, grouped_option
-from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, Wanted, directives_of
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, UpOptions, UpRequest, directives_of
 from pyredis_cluster.cli.up.shape import (
     DOWN_AFTER_MS,
     MASTER_NAME,
@@ -273,7 +273,7 @@ def node_options(default_port: str) -> Callable[[Callable[..., int]], Callable[.
 
 
 @contextlib.contextmanager
-def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator[Wanted]:
+def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator[UpRequest]:
     """The nodes that the options ask for. Ports found by `--port auto` stay reserved during the block.
 
     With `for_tests`, FAULT is allowed, and free ports are chosen at random. Raises click.ClickException.
@@ -303,7 +303,7 @@ def wanted_nodes(context: click.Context, *, for_tests: bool = False) -> Iterator
             load=values["load"],
             load_choices=_load_choices(values),
         )
-        yield Wanted(options, values["processes"], given, has_page)
+        yield UpRequest(options, values["processes"], given, has_page)
 
 
 def check_options(context: click.Context) -> None:

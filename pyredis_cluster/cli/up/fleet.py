@@ -1,4 +1,4 @@
-"""The nodes of one `up` or `run`: the place of their deployment, and how they end."""
+"""The nodes of one `up` or `run`: where they run, and how they end."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
-from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.shapes.clustered import Clustered
 from pyredis_cluster.deployment.shapes.replicated import Replicated
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 _CHECK_PAUSE_S: Final = 0.5
 
 
-class Fleet(Place[Any]):
+class Fleet(NodeHost[Any]):
     """Subclasses run the nodes in this process, or each in its own. Either way each is an `UpNode` there."""
 
     def __init__(self, options: UpOptions, plans: Sequence[NodePlan], timeline: Timeline) -> None:

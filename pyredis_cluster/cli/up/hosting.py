@@ -14,7 +14,7 @@ from pyredis_cluster.cli.redis_server import run_loop
 from pyredis_cluster.cli.up.options import (
     NodePlan,
     UpOptions,
-    Wanted,
+    UpRequest,
     foreign_addresses,
     has_secrets,
     node_config,
@@ -110,7 +110,7 @@ class Nodes:
         await self.fleet.wait_until_stopped()
 
 
-def with_nodes(wanted: Wanted, use: Callable[[Nodes], Coroutine[None, None, int]]) -> int:
+def with_nodes(wanted: UpRequest, use: Callable[[Nodes], Coroutine[None, None, int]]) -> int:
     """Prepare the nodes, and run `use` in their event loop. It starts and ends them.
 
     Returns the exit code that `use` returns, or 1 after printing an UpError or OSError.

@@ -140,7 +140,7 @@ class UpOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class UpRequest:
     """The nodes that a command line asks for. With `processes`, each gets a process of its own.
 
     `given` names the fields of `options` that the command line has set. The others are taken from the last

@@ -15,7 +15,7 @@ from pyredis_cluster.cli.signals import handle_ending_signals
 from pyredis_cluster.cli.up.detaching import down_command
 from pyredis_cluster.cli.up.home import POLL_S, Detached, Home
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
-from pyredis_cluster.cli.up.options import UpOptions, Wanted
+from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain, is_watched, json_line, table
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.printable import printable
@@ -30,10 +30,10 @@ def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Colle
     `given` names the fields of `options` that the command line has set. The others are taken from the last
     start with the same directory.
     """
-    return bring_up_here(Wanted(options, processes, given), as_json=as_json)
+    return bring_up_here(UpRequest(options, processes, given), as_json=as_json)
 
 
-def bring_up_here(wanted: Wanted, *, as_json: bool, parent_pid: int | None = None) -> int:
+def bring_up_here(wanted: UpRequest, *, as_json: bool, parent_pid: int | None = None) -> int:
     """Run the nodes in the foreground until a signal ends them. Returns the exit code.
 
     With `parent_pid`, the end of the parent ends them, too, as the end of the terminal does.
@@ -52,7 +52,7 @@ def bring_up_here(wanted: Wanted, *, as_json: bool, parent_pid: int | None = Non
     return with_nodes(wanted, run)
 
 
-async def _run(nodes: Nodes, wanted: Wanted, *, as_json: bool) -> int:
+async def _run(nodes: Nodes, wanted: UpRequest, *, as_json: bool) -> int:
     """Start the nodes, print how to reach them, and wait for their end. Returns the exit code."""
 
     def announce(web: str) -> None:
@@ -65,7 +65,7 @@ async def _run(nodes: Nodes, wanted: Wanted, *, as_json: bool) -> int:
     return await _serve(nodes, wanted, announce)
 
 
-async def _serve(nodes: Nodes, wanted: Wanted, announce: Callable[[str], None]) -> int:
+async def _serve(nodes: Nodes, wanted: UpRequest, announce: Callable[[str], None]) -> int:
     """Start the nodes, and wait for their end. Returns the exit code.
 
     `announce` is called with the address of the live page after the start. If the nodes have problems then,
@@ -98,7 +98,7 @@ def _json_line(nodes: Nodes, web: str) -> str:
     return json_line(nodes.options, nodes.fleet.reports, web, nodes.fleet.problems, nodes.load_notes)
 
 
-def _page(nodes: Nodes, wanted: Wanted) -> contextlib.AbstractAsyncContextManager[str]:
+def _page(nodes: Nodes, wanted: UpRequest) -> contextlib.AbstractAsyncContextManager[str]:
     """A context that serves the live page and yields its address; without --web, the address is empty."""
     if not wanted.has_page or nodes.fleet.is_stopped:
         return contextlib.nullcontext("")
@@ -107,7 +107,7 @@ def _page(nodes: Nodes, wanted: Wanted) -> contextlib.AbstractAsyncContextManage
     return page_of(nodes)
 
 
-def bring_up_detached(wanted: Wanted, name: str) -> int:
+def bring_up_detached(wanted: UpRequest, name: str) -> int:
     """Run the nodes as the background process of `up --detach`, until `down` or a signal ends them.
 
     Returns the exit code. Raises UpError and OSError.

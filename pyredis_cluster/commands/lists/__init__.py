@@ -1,5 +1,5 @@
 """Commands for lists."""
 
-from pyredis_cluster.moved import keep_old_names
+from pyredis_cluster._compat.moved import keep_old_names
 
 keep_old_names(globals())

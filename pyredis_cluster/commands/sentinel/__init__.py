@@ -1,5 +1,5 @@
 """The commands of a sentinel."""
 
-from pyredis_cluster.moved import keep_old_names
+from pyredis_cluster._compat.moved import keep_old_names
 
 keep_old_names(globals())

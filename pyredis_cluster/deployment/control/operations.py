@@ -105,9 +105,9 @@ class Operations:
         return await self._deployment.heal()
 
     def _clock(self) -> Clock:
-        if self._deployment.place.clock is None:
+        if self._deployment.node_host.clock is None:
             raise UnsupportedError("with --processes, the time of the nodes cannot be moved")
-        return self._deployment.place.clock
+        return self._deployment.node_host.clock
 
     async def _advance(self, duration_ms: int) -> None:
         await self._clock().advance(duration_ms / 1000)
@@ -117,8 +117,8 @@ class Operations:
 
     async def _reset(self) -> None:
         async with self._starting_all:
-            timeline = self._deployment.place.timeline
-            if timeline.events and not self._deployment.place.is_kept:
+            timeline = self._deployment.node_host.timeline
+            if timeline.events and not self._deployment.node_host.is_kept:
                 timeline.add("all nodes", "reset")
             await self._deployment.reset()
 
@@ -160,7 +160,7 @@ class Operations:
         return target.port
 
     async def _events(self, has_fields: bool) -> list[object]:
-        events = self._deployment.place.timeline.events
+        events = self._deployment.node_host.timeline.events
         return [_as_map(event) if has_fields else str(event).encode() for event in events]
 
 

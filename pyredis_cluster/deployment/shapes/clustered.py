@@ -18,7 +18,7 @@ from pyredis_cluster.deployment.cluster.slot_migration import (
 )
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, has_same_owners
 from pyredis_cluster.deployment.node import LocalNode, driver_of, is_replica
-from pyredis_cluster.deployment.place import MemberT, Place
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import State, View, are_serving, are_shown, state_of
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
@@ -33,8 +33,8 @@ _ANNOUNCE_S: Final = 1.0
 class Clustered(Deployment[MemberT]):
     """In a new cluster, the first nodes are primaries, and the others their replicas, spread evenly."""
 
-    def __init__(self, place: Place[MemberT], nodes: Sequence[MemberT], primary_count: int) -> None:
-        super().__init__(place, nodes)
+    def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT], primary_count: int) -> None:
+        super().__init__(node_host, nodes)
         self._primary_count = primary_count
         self._first_nodes_conf: Sequence[str] = ()
         self._first_view: View = {}
@@ -58,7 +58,7 @@ class Clustered(Deployment[MemberT]):
             if not self._first_nodes_conf:
                 described = await self._each(self.nodes, founding.describe)
                 self._first_nodes_conf = initial_nodes_confs(
-                    described, self._primary_count, self.place.random
+                    described, self._primary_count, self.node_host.random
                 )
             for node, text in zip(self.nodes, nodes_conf or self._first_nodes_conf, strict=True):
                 await node.call(founding.write_nodes_conf, text)
@@ -66,7 +66,7 @@ class Clustered(Deployment[MemberT]):
         await self._each(self.nodes, founding.lose_patience)
         self.is_half_founded = False
         await self._until_started(are_serving, self.nodes)
-        await until(self._show_replicas, self.place.start_limit_s, "CLUSTER SLOTS shows all replicas")
+        await until(self._show_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
 
     async def _show_replicas(self) -> bool:
         """Let the replicas get an offset, and then announce it. Returns whether all nodes have heard that."""

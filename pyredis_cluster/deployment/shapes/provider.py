@@ -8,7 +8,7 @@ from typing import Generic
 
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import LocalNode
-from pyredis_cluster.deployment.place import MemberT
+from pyredis_cluster.deployment.node_host import MemberT
 from pyredis_cluster.deployment.readiness import State, state_of
 from pyredis_cluster.protocol.request import hiredis
 

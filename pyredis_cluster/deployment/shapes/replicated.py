@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
 from pyredis_cluster.deployment.node import LocalNode, is_replica
-from pyredis_cluster.deployment.place import MemberT, Place
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.readiness import State, are_serving, is_ready, state_of, states_of
 from pyredis_cluster.deployment.shapes.provider import Provider, follow
 from pyredis_cluster.deployment.shapes.single import STEP_LIMIT_S, Deployment
@@ -18,9 +18,9 @@ class Replicated(Deployment[MemberT]):
     """The first of `servers` is the primary, and the files of the others name it."""
 
     def __init__(
-        self, place: Place[MemberT], servers: Sequence[MemberT], sentinels: Sequence[MemberT]
+        self, node_host: NodeHost[MemberT], servers: Sequence[MemberT], sentinels: Sequence[MemberT]
     ) -> None:
-        super().__init__(place, [*servers, *sentinels])
+        super().__init__(node_host, [*servers, *sentinels])
         self._sentinels = list(sentinels)
         self._provider: Provider[MemberT] | None = None
 

@@ -16,8 +16,8 @@ from pyredis_cluster.deployment.node import (
     needs_clearing,
     prepare_clearing,
 )
+from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.partitions import cut
-from pyredis_cluster.deployment.place import MemberT, Place
 from pyredis_cluster.deployment.readiness import (
     State,
     are_caught_up,
@@ -45,8 +45,8 @@ class Deployment(Generic[MemberT]):
     A method that waits raises TimeoutError, and one that needs a node which is down raises RuntimeError.
     """
 
-    def __init__(self, place: Place[MemberT], nodes: Sequence[MemberT]) -> None:
-        self.place = place
+    def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT]) -> None:
+        self.node_host = node_host
         self.nodes = list(nodes)
         """All nodes, also those that are down."""
         self.endpoint: Endpoint[MemberT] | None = None
@@ -77,7 +77,7 @@ class Deployment(Generic[MemberT]):
         self, nodes: Iterable[Member], function: Callable[..., Any], *arguments: object
     ) -> list[Any]:
         """Call a function on these nodes, at the same time if they have their own processes."""
-        if self.place.is_local:
+        if self.node_host.is_local:
             return [await node.call(function, *arguments) for node in nodes]
         return await asyncio.gather(*[node.call(function, *arguments) for node in nodes])
 
@@ -99,13 +99,13 @@ class Deployment(Generic[MemberT]):
         async def start() -> None:
             if forget:
                 await self._each(self.nodes, LocalNode.forget)
-            self.place.write_files()
+            self.node_host.write_files()
             await launch()
             await self.move_endpoint()
 
         if self.endpoint is not None:
             self.endpoint.stop_following()
-        await self.place.supervise(start)
+        await self.node_host.supervise(start)
         if self.endpoint is not None and not self.has_ended:
             self.endpoint.follow(self._node_for_endpoint)
 
@@ -136,7 +136,7 @@ class Deployment(Generic[MemberT]):
             states = await states_of(nodes)
             return len(states) == len(nodes) and holds(members_among(states))
 
-        await until(look, limit_s or self.place.start_limit_s, "the nodes have started")
+        await until(look, limit_s or self.node_host.start_limit_s, "the nodes have started")
 
     async def is_ready(self) -> bool:
         """Whether the running nodes agree on their roles, serve all keys, and are in sync."""
@@ -203,11 +203,11 @@ class Deployment(Generic[MemberT]):
             await self._start_all(self._launch_as_at_first, forget=True)
             await self._load_seed()
             await self._each(self.running, mark_as_new)
-            self.place.timeline.begin()
+            self.node_host.timeline.begin()
 
     async def _launch_as_at_first(self) -> None:
-        if self.place.movable is not None:
-            self.place.movable.set_back()
+        if self.node_host.movable is not None:
+            self.node_host.movable.set_back()
         await self._launch()
 
     async def clear(self) -> bool:
@@ -217,7 +217,7 @@ class Deployment(Generic[MemberT]):
         """
         if self._operations or not all(await self._each(self.running, prepare_clearing)):
             return False
-        movable = self.place.movable
+        movable = self.node_host.movable
         if self.nodes != self._first_nodes or (movable is not None and movable.was_moved):
             return False
         states = await states_of(self.nodes)
@@ -226,7 +226,7 @@ class Deployment(Generic[MemberT]):
         if not self._have_first_roles(states):
             return False
         await self._clear_used_shards(states)
-        self.place.timeline.begin()
+        self.node_host.timeline.begin()
         return True
 
     async def _clear_used_shards(self, states: Sequence[State]) -> None:
@@ -252,7 +252,7 @@ class Deployment(Generic[MemberT]):
         await self.move_endpoint()
 
     def _require_own(self, refusal: str) -> None:
-        if self.place.is_kept:
+        if self.node_host.is_kept:
             raise UnsupportedError(f"nodes with --dir {refusal}")
 
     async def primary(self) -> MemberT:
@@ -280,7 +280,7 @@ class Deployment(Generic[MemberT]):
 
     async def _start_new_node(self) -> MemberT:
         self._require_own("cannot be added or replaced, because it remembers the ports of the nodes")
-        node = self.place.new_node()
+        node = self.node_host.new_node()
         self.nodes.append(node)
         try:
             await node.call(LocalNode.start)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from pyredis_cluster.moved import keep_old_names
+from pyredis_cluster._compat.moved import keep_old_names
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client

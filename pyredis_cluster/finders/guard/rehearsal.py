@@ -12,12 +12,12 @@ from unittest.mock import patch
 
 from pyredis_cluster.finders.guard.handovers import BACKGROUND
 from pyredis_cluster.finders.points import Obstacle
-from pyredis_cluster.finders.project import PROJECT, Place, Role
+from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.record.spans import Span
 from pyredis_cluster.finders.record.tracer import Tracer
 from pyredis_cluster.finders.senders import frames_from
 
-CallId = tuple[Place | None, int]
+CallId = tuple[SourceLocation | None, int]
 """The `place` and the `occurrence` of a call, which are the same in each run."""
 
 

@@ -40,7 +40,7 @@ class _Namespace(NamedTuple):
     matters: _Matters
 
 
-class Surroundings:
+class PatchSnapshot:
     """The patches, settings, directory, environment and `with` blocks at the present place of a test.
 
     `frames` are the running frames of the test, and `arguments` those of the call. O(imported names).

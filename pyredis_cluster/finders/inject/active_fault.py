@@ -149,7 +149,7 @@ class ActiveFault:
         if not self.is_over:
             self._woken.clear()  # Another phase may follow.
         elif not self.events:
-            self.events = list(self.shard.deployment.place.timeline.events)
+            self.events = list(self.shard.deployment.node_host.timeline.events)
 
     async def _until_woken(self, limit_s: float) -> None:
         """Wait until the fault is woken, or for `limit_s` real seconds, which `fast_forward` can shorten."""

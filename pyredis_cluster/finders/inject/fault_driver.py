@@ -160,7 +160,7 @@ class FaultDriver:
         if self.active is not None and self.active.events:
             return tuple(self.active.events)
         if self.shard is not None:
-            return tuple(self.shard.deployment.place.timeline.events)
+            return tuple(self.shard.deployment.node_host.timeline.events)
         return ()
 
 

@@ -43,8 +43,8 @@ class Shard:
     def __init__(self, deployment: Deployment[Any], node: LocalNode) -> None:
         self.deployment = deployment
         self.node = node
-        assert deployment.place.clock is not None
-        self._clock = deployment.place.clock
+        assert deployment.node_host.clock is not None
+        self._clock = deployment.node_host.clock
         self._is_cluster = node.server.cluster is not None
         self._replicas = [other for other in self._running() if follows(other, node)]
         self._primary_count = len(self._primaries())
@@ -105,7 +105,7 @@ class Shard:
 
     def note(self, kind: str, **fields: str | int) -> None:
         """Add an event of the node to the timeline."""
-        self.deployment.place.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
+        self.deployment.node_host.timeline.add(f"{self.node.host}:{self.node.port}", kind, **fields)
 
     async def catch_up(self) -> None:
         """Wait until the replicas have all earlier writes, so that only the injected fault can lose one."""

@@ -12,7 +12,7 @@ from types import FrameType
 from typing import Final
 
 from pyredis_cluster.finders.callers import line_of
-from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Place, Role
+from pyredis_cluster.finders.project import CLIENT_LIBRARIES, PROJECT, Role, SourceLocation
 
 AllowedErrors = bool | type[BaseException] | tuple[type[BaseException], ...]
 """The exceptions that do not count as failures: True for all errors of client libraries, or their classes."""
@@ -60,9 +60,9 @@ class Failure:
     classes: frozenset[str] = frozenset()
     is_of_connection: bool = False
     last_error: str = ""
-    place: Place | None = None
+    place: SourceLocation | None = None
     """The innermost line of the application that the exception has passed."""
-    slip: Place | None = None
+    slip: SourceLocation | None = None
     """The same line, for an error such as TypeError that no code of the project has raised on purpose."""
     kind: str = ""
     """The name of the exception's class."""
@@ -135,11 +135,11 @@ def _text_of(error: BaseException) -> str:
     return "\n".join(lines[:_MOST_LINES])
 
 
-def _first_calling_place(entries: list[tuple[FrameType, int]]) -> Place | None:
+def _first_calling_place(entries: list[tuple[FrameType, int]]) -> SourceLocation | None:
     """The first of these traceback entries that is in a test, a helper or the application."""
     for frame, line_number in entries:
         if Role.MACHINERY < PROJECT.role_of(frame) < Role.CLIENT:
-            return Place.of(frame, line_number)
+            return SourceLocation.of(frame, line_number)
     return None
 
 

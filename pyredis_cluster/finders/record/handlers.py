@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from functools import lru_cache
 from types import CodeType, FrameType
 
-from pyredis_cluster.finders.project import PROJECT, Place, Role
+from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 
 
-def handlers_of(error: BaseException, role: Role) -> tuple[Place | None, Place | None]:
+def handlers_of(error: BaseException, role: Role) -> tuple[SourceLocation | None, SourceLocation | None]:
     """The outermost line with this role that an error has reached, and the innermost `except` that missed it.
 
     These are the `handler` and `missed_handler` of a `Break`.
@@ -24,14 +24,14 @@ def handlers_of(error: BaseException, role: Role) -> tuple[Place | None, Place |
     entries = [(frame, line) for frame, line in all_entries if PROJECT.role_of(frame) is role]
     if not entries:
         return None, None
-    handler = Place.of(*entries[0])  # A traceback begins where the error was caught.
+    handler = SourceLocation.of(*entries[0])  # A traceback begins where the error was caught.
     project_entries = [(frame, line) for frame, line in entries if PROJECT.file_of(frame).is_users]
     if project_entries:  # Otherwise an installed package is under test.
         entries = project_entries
     for frame, line in reversed(entries):
         missed_line = _missed_handler(frame, line, error)
         if missed_line is not None:
-            return handler, Place.of(frame, missed_line)
+            return handler, SourceLocation.of(frame, missed_line)
     return handler, None
 
 

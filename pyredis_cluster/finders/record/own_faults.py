@@ -28,7 +28,7 @@ class OwnFaultWatch:
 
     def watch(self, deployment: Deployment[Any]) -> None:
         """Begin to watch a deployment, unless it is watched already."""
-        timeline = deployment.place.timeline
+        timeline = deployment.node_host.timeline
         if timeline in self._listeners:
             return
         if any(NodeFaults(node.server).active for node in deployment.running):

@@ -14,7 +14,7 @@ from pyredis_cluster.finders.callers import UNKNOWN, Caller
 from pyredis_cluster.finders.command_sets import SUBSCRIBES
 from pyredis_cluster.finders.faults import Fault, Trait, When
 from pyredis_cluster.finders.points import Moment, Obstacle, Point
-from pyredis_cluster.finders.project import Place, Role
+from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import AllowedErrors, Failure, TookTooLong, Verdict
 from pyredis_cluster.finders.record.key_states import States
 from pyredis_cluster.finders.values import Response, Value
@@ -144,7 +144,7 @@ class Call:
     view_error: Failure | None = None
     """The exception that the project's code has raised into a framework."""
     role: Role = Role.APPLICATION
-    place: Place | None = None
+    place: SourceLocation | None = None
     occurrence: int = 0
     """Identifies the call across runs: 2 for the second call of its function."""
     began: float = 0
@@ -203,9 +203,9 @@ class Break(NamedTuple):
 
     call: Call
     error: Failure
-    handler: Place | None = None
+    handler: SourceLocation | None = None
     """The outermost line of the application that the error has reached."""
-    missed_handler: Place | None = None
+    missed_handler: SourceLocation | None = None
     """An `except` clause on its way that names a built-in class in place of the client's."""
     is_fatal: bool = False
     """Whether a thread or task has ended with this error, or right after it."""

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from pyredis_cluster.finders.project import Place, Role
+from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.handlers import handlers_of
 from pyredis_cluster.finders.record.runs import Break, Call, Sent
@@ -23,7 +23,7 @@ class Span:
     facts: dict[str, Any]
     """The fields of its `Call` that are known so far."""
     role: Role
-    place: Place
+    place: SourceLocation
     is_users: bool
     runner: object
     """Its thread and task."""

@@ -21,7 +21,7 @@ from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
 from pyredis_cluster.finders import frameworks
-from pyredis_cluster.finders.project import PROJECT, Place, Role
+from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, is_of_connection
 from pyredis_cluster.finders.record.gates import gated
 from pyredis_cluster.finders.record.runs import Break, Call, Sent
@@ -52,7 +52,7 @@ class Tracer:
         """The sender of each request, by the request's number."""
         self.running: list[Span] = []
         """The test's calls that have not ended."""
-        self._occurrences: Counter[Place] = Counter()
+        self._occurrences: Counter[SourceLocation] = Counter()
         self._starters: WeakKeyDictionary[Thread, _Watch | None] = WeakKeyDictionary()
         """The watched frame that has started each thread."""
 
@@ -193,7 +193,7 @@ class Tracer:
                 return None
             if role is Role.HELPER and parent.role >= Role.APPLICATION:
                 role = Role.APPLICATION  # A callback in a test file works for the application.
-        place = Place.of(frame)
+        place = SourceLocation.of(frame)
         self._occurrences[place] += 1
         return Span(
             facts=self._first_facts(frame, occurrence=self._occurrences[place]),

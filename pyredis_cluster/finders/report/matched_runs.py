@@ -11,7 +11,7 @@ from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.races import Race
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, Rule
 from pyredis_cluster.finders.plan.steps import Step
-from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Listener, Sent
 from pyredis_cluster.finders.report import known
@@ -51,7 +51,7 @@ class Describer:
         rule, match, is_ignored, is_listed = standings[0]
         level, fails = self._severity_of(evidence, rule, match)
         run = evidence.run
-        place = match.place or Place(step.site, step.function)
+        place = match.place or SourceLocation(step.site, step.function)
         failure = match.failure or run.failure
         return MatchedRun(
             group=f"{rule.name} {_cause_of(rule, match, place)}",
@@ -98,7 +98,7 @@ class Describer:
         return level, level is Level.ERROR or self._fails_on_warnings
 
 
-def _cause_of(rule: Rule, match: Match, place: Place) -> str:
+def _cause_of(rule: Rule, match: Match, place: SourceLocation) -> str:
     """The text by which the matches of one rule are grouped into findings."""
     if match.cause:
         return match.cause
@@ -114,7 +114,7 @@ def _exception_of(failure: Failure | None) -> str:
     return ""
 
 
-def _condition_of(evidence: Evidence, place: Place) -> str:
+def _condition_of(evidence: Evidence, place: SourceLocation) -> str:
     """The fault in words. It names the line of the request, unless that is the blamed `place`."""
     condition = condition_of(evidence.run, with_line=place.line != evidence.hit.caller.line)
     if evidence.client_repeats:

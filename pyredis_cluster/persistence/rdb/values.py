@@ -26,6 +26,7 @@ from math import inf, isnan
 from struct import Struct
 from typing import Final
 
+from pyredis_cluster._compat.moved import keep_old_names
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.hash import Hash
 from pyredis_cluster.keyspace.types.list import List
@@ -36,7 +37,6 @@ from pyredis_cluster.keyspace.types.sizes import listpack_bytes
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
-from pyredis_cluster.moved import keep_old_names
 from pyredis_cluster.persistence.rdb import opcodes
 from pyredis_cluster.persistence.rdb.arrays import read_array
 from pyredis_cluster.persistence.rdb.errors import EmptyValueError, RdbError, short_read

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.finders.guard.guard import Guard
-from pyredis_cluster.finders.guard.surroundings import Surroundings
+from pyredis_cluster.finders.guard.surroundings import PatchSnapshot
 from pyredis_cluster.finders.inject.invocations import (
     arguments_of,
     decorated_code,
@@ -77,7 +77,7 @@ class PairTracer(Tracer):
         self._packages = _packages_of(pair)
         self._test_frames: dict[Span, FrameType] = {}
         """The running functions of test files, in any thread or task."""
-        self._surroundings: Surroundings | None = None
+        self._surroundings: PatchSnapshot | None = None
         """The test's patches, settings and contexts at the end of the earlier call."""
         self._apply_thread_settings: Callable[[], None] = lambda: None
         self._starts: dict[Call, _Start] = {}
@@ -144,7 +144,7 @@ class PairTracer(Tracer):
         self._test_frames.pop(span, None)
         if (call := self._call_of(span)) is not None:
             arguments = arguments_of(self._starts[call].invocation)
-            self._surroundings = Surroundings(self._frames_around(frame), arguments)
+            self._surroundings = PatchSnapshot(self._frames_around(frame), arguments)
 
     def _call_of(self, span: Span) -> Call | None:
         """The call of the pair that this running function is, if any."""

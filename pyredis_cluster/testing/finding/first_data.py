@@ -16,7 +16,7 @@ from pyredis_cluster.testing.servers.interception import EVERYWHERE
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.undo_log import Copies
     from pyredis_cluster.testing.finding.item_runner import ItemRunner
-    from pyredis_cluster.testing.servers.base import Hosted
+    from pyredis_cluster.testing.servers.base import ServerGroup
 
 
 class FirstData:
@@ -28,9 +28,9 @@ class FirstData:
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
         self._runner = runner
-        self._checkpoints: dict[Hosted[Any], dict[Hashable, Checkpoint]] = {}
+        self._checkpoints: dict[ServerGroup[Any], dict[Hashable, Checkpoint]] = {}
         """The data of each group of servers at some moments: the start of a test, or a fixture's setup."""
-        self._differences: dict[Hashable, dict[Hosted[Any], Copies]] = {}
+        self._differences: dict[Hashable, dict[ServerGroup[Any], Copies]] = {}
         """For each active fixture that was set up again, the keys that differ from its first setup."""
         self._seen: set[pytest.Item] = set()
         self._reported: pytest.Item | None = None
@@ -110,14 +110,14 @@ class FirstData:
         self._will_undo = False
         self._restore("latest")
 
-    def _checkpoints_by_group(self) -> dict[Hosted[Any], dict[Hashable, Checkpoint]]:
+    def _checkpoints_by_group(self) -> dict[ServerGroup[Any], dict[Hashable, Checkpoint]]:
         """The checkpoints of each group that runs in the background thread. Drops those of other groups."""
         running = [group for group in list(EVERYWHERE.groups) if SHARED.runs(group.surroundings.real_loop)]
         for ended in self._checkpoints.keys() - running:
             del self._checkpoints[ended]
         return {group: self._checkpoints.setdefault(group, {}) for group in running}
 
-    def _checkpoints_at(self, moment: Hashable) -> dict[Hosted[Any], Checkpoint]:
+    def _checkpoints_at(self, moment: Hashable) -> dict[ServerGroup[Any], Checkpoint]:
         return {
             group: known[moment] for group, known in self._checkpoints_by_group().items() if moment in known
         }
@@ -127,7 +127,7 @@ class FirstData:
             known[moment] = SHARED.call(Checkpoint, group.deployment)
             SHARED.call(known[moment].shelve, self._shelf)
 
-    def _started(self, group: Hosted[Any]) -> None:
+    def _started(self, group: ServerGroup[Any]) -> None:
         """Record the data of servers that have just started as the first data of the running test."""
         self._checkpoints.pop(group, None)
         if self._running is not None and SHARED.runs(group.surroundings.real_loop):
@@ -137,7 +137,9 @@ class FirstData:
         for group, known in self._checkpoints_by_group().items():
             SHARED.call(self._restore_group, group, known, moment)
 
-    def _restore_group(self, group: Hosted[Any], known: dict[Hashable, Checkpoint], moment: Hashable) -> None:
+    def _restore_group(
+        self, group: ServerGroup[Any], known: dict[Hashable, Checkpoint], moment: Hashable
+    ) -> None:
         """Restore a group's data and scripts, plus the keys that repeated fixtures wrote differently."""
         if moment not in known:  # These servers were started later.
             known[moment] = Checkpoint(group.deployment)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
-    from pyredis_cluster.testing.servers.base import Hosted
+    from pyredis_cluster.testing.servers.base import ServerGroup
 
 
 @contextlib.contextmanager
@@ -31,7 +31,7 @@ class _Saver:
     """An `Interceptor` that takes a checkpoint of each group of servers before its first request."""
 
     def __init__(self) -> None:
-        self._checkpoints: dict[Hosted[Any], Checkpoint] = {}
+        self._checkpoints: dict[ServerGroup[Any], Checkpoint] = {}
 
     def intercept(self, session: Session, argv: Request, proceed: Proceed) -> None:
         if is_application(session):

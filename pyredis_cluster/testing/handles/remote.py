@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Event
     from pyredis_cluster.server.tls.certificates import Certificates
     from pyredis_cluster.testing.loop_thread import LoopThread
-    from pyredis_cluster.testing.servers.base import Hosted
+    from pyredis_cluster.testing.servers.base import ServerGroup
     from pyredis_cluster.testing.servers.cluster import Cluster
     from pyredis_cluster.testing.servers.cluster_node import ClusterNode
     from pyredis_cluster.testing.servers.node import Node
@@ -194,7 +194,7 @@ class RemoteSlotMigration(Generic[_ClusterNodeT]):
 class RemoteHosted(Generic[_NodeT]):
     """Servers in another thread. A test controls each through an object of the class `node_type`."""
 
-    def __init__(self, hosted: Hosted[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
+    def __init__(self, hosted: ServerGroup[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
         self._hosted = hosted
         self._thread = thread
         self._node_type = node_type
@@ -209,7 +209,7 @@ class RemoteHosted(Generic[_NodeT]):
         return next(node for node, known in self._handles.items() if known is handle)
 
     @property
-    def behind(self) -> tuple[Hosted[Any], LoopThread]:
+    def behind(self) -> tuple[ServerGroup[Any], LoopThread]:
         """The group of servers that this object wraps, and the thread that runs their event loop."""
         return self._hosted, self._thread
 

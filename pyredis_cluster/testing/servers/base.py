@@ -15,7 +15,7 @@ from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.endpoint import Endpoint, old_connections_of
 from pyredis_cluster.deployment.events.timeline import Event
-from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.ports import PortReservation
 from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.time.clock import Clock
@@ -39,8 +39,8 @@ _STARTS_TRIED = 5
 _COMPLAINTS_SHOWN = 10
 
 
-class _InTest(Place[_NodeT]):
-    """The place of nodes in a test's process."""
+class _InTest(NodeHost[_NodeT]):
+    """Runs nodes in a test's process."""
 
     def __init__(self, surroundings: Surroundings, new_node: Callable[[], _NodeT]) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
@@ -88,7 +88,7 @@ def _remove(directory: str, owner_id: int) -> None:
         shutil.rmtree(directory, ignore_errors=True)
 
 
-class Hosted(ABC, Generic[_NodeT]):
+class ServerGroup(ABC, Generic[_NodeT]):
     """Servers of a test that start and end together.
 
     They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
@@ -138,7 +138,7 @@ class Hosted(ABC, Generic[_NodeT]):
         self._deployment: Deployment[_NodeT] | None = None
 
     @abstractmethod
-    def _deploy(self, place: Place[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
+    def _deploy(self, node_host: NodeHost[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
         """The deployment of nodes on these ports, which are not started yet."""
 
     @abstractmethod
@@ -181,13 +181,13 @@ class Hosted(ABC, Generic[_NodeT]):
                 self._surroundings.certificates = self._create_certificates()
             tries -= 1
             try:
-                place = _InTest(self._surroundings, lambda: self._new_node(self._free_ports(1)[0]))
+                node_host = _InTest(self._surroundings, lambda: self._new_node(self._free_ports(1)[0]))
                 deployment = self._deployment = self._deploy(
-                    place, self._ports or self._free_ports(self._count)
+                    node_host, self._ports or self._free_ports(self._count)
                 )
                 if self._old_connections is not None:
                     port = self._free_ports(1)[0]
-                    deployment.endpoint = Endpoint(place, port, self._old_connections, self._down_after_s)
+                    deployment.endpoint = Endpoint(node_host, port, self._old_connections, self._down_after_s)
                 perform = Operations(deployment).perform
                 self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)

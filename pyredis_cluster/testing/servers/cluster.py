@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.deployment.cluster.slot_migration import owner_of
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
-from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.clustered import Clustered
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
+from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
@@ -50,7 +50,7 @@ def cluster_counts(primaries: int | None, replicas: int | None, profile: Profile
     return 1, 0
 
 
-class Cluster(Hosted[ClusterNode]):
+class Cluster(ServerGroup[ClusterNode]):
     """A cluster of primaries and replicas, which serves all slots when the `with` block begins.
 
         async with Cluster(primaries=3, replicas_per_primary=1) as cluster:
@@ -140,8 +140,8 @@ class Cluster(Hosted[ClusterNode]):
         }
         set_password_of_replicas(self._directives)
 
-    def _deploy(self, place: Place[ClusterNode], ports: Sequence[int]) -> Clustered[ClusterNode]:
-        return Clustered(place, list(map(self._new_node, ports)), self._primary_count)
+    def _deploy(self, node_host: NodeHost[ClusterNode], ports: Sequence[int]) -> Clustered[ClusterNode]:
+        return Clustered(node_host, list(map(self._new_node, ports)), self._primary_count)
 
     def _new_node(self, port: int) -> ClusterNode:
         return ClusterNode(self.surroundings, port, self._directives)

@@ -13,10 +13,10 @@ from pyredis_cluster.testing.loops import current_loop
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
     from pyredis_cluster.execution.interfaces.interceptor import Interceptor
-    from pyredis_cluster.testing.servers.base import Hosted
+    from pyredis_cluster.testing.servers.base import ServerGroup
 
 
-def call_in_thread_of(group: Hosted[Any], function: Callable[..., object], *args: object) -> None:
+def call_in_thread_of(group: ServerGroup[Any], function: Callable[..., object], *args: object) -> None:
     """Call a function that changes these servers. If they run in the shared thread, it is called there."""
     loop = group.surroundings.real_loop
     if SHARED.runs(loop) and current_loop() is not loop:
@@ -29,8 +29,8 @@ class Interception:
     """The running groups of servers, and the interceptors that each of their servers has."""
 
     def __init__(self) -> None:
-        self.groups: WeakSet[Hosted[Any]] = WeakSet()
-        self.on_start: list[Callable[[Hosted[Any]], None]] = []
+        self.groups: WeakSet[ServerGroup[Any]] = WeakSet()
+        self.on_start: list[Callable[[ServerGroup[Any]], None]] = []
         """These are called with each group that has started, in its event loop."""
         self.interceptors: tuple[Interceptor, ...] = ()
 
@@ -53,7 +53,7 @@ class Interception:
         for group in list(self.groups):
             call_in_thread_of(group, self._install, group)
 
-    def _install(self, group: Hosted[Any]) -> None:
+    def _install(self, group: ServerGroup[Any]) -> None:
         for server in group.surroundings.servers:
             server.state.set_interceptors(self.interceptors)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
-from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.replicated import Replicated
 from pyredis_cluster.deployment.waiting import at_once
@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
+from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import (
@@ -63,7 +63,7 @@ def group_counts(replicas: int | None, sentinels: int | None, hosted: object) ->
     return usual[0] if replicas is None else replicas, usual[1] if sentinels is None else sentinels
 
 
-class SentinelGroup(Hosted[Node]):
+class SentinelGroup(ServerGroup[Node]):
     """A primary with replicas in sync and sentinels that agree on it, ready when the `with` block begins.
 
         async with SentinelGroup(replicas=2, sentinels=3, quorum=2) as group:
@@ -179,7 +179,7 @@ class SentinelGroup(Hosted[Node]):
         if "masterauth" in self._directives:
             self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
 
-    def _deploy(self, place: Place[Node], ports: Sequence[int]) -> Replicated[Node]:
+    def _deploy(self, node_host: NodeHost[Node], ports: Sequence[int]) -> Replicated[Node]:
         surroundings = self.surroundings
         server_ports, sentinel_ports = ports[: 1 + self._replica_count], ports[1 + self._replica_count :]
         primary_port = server_ports[0]
@@ -203,7 +203,7 @@ class SentinelGroup(Hosted[Node]):
             )
             sentinel.set_lines(lines + self._option_lines())
             sentinels.append(sentinel)
-        return Replicated(place, servers, sentinels)
+        return Replicated(node_host, servers, sentinels)
 
     def _new_node(self, port: int) -> ConfiguredNode:
         return ConfiguredNode(self.surroundings, port, self._directives)

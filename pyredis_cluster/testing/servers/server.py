@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 
-from pyredis_cluster.deployment.place import Place
+from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import Hosted, SeedFiles, profile_of
+from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
@@ -50,7 +50,7 @@ def _has_loaded_files(node: Node) -> bool:
     return os.path.exists(node.server.config.path("dbfilename"))
 
 
-class Server(Hosted[ServerNode]):
+class Server(ServerGroup[ServerNode]):
     """A server that accepts clients while a `with` block runs.
 
         async with Server(config={"maxmemory": "10mb"}) as server:
@@ -128,14 +128,14 @@ class Server(Hosted[ServerNode]):
 
             keep_present_data(self.nodes[0])  # Emptying the server would empty these files, too.
 
-    def _deploy(self, place: Place[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
+    def _deploy(self, node_host: NodeHost[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
         node = self._new_node(ports[0])
         if self._is_cluster:
             from pyredis_cluster.deployment.shapes.clustered import Clustered
 
-            node.deployment = Clustered(place, [node], 1)
+            node.deployment = Clustered(node_host, [node], 1)
         else:
-            node.deployment = Deployment(place, [node])
+            node.deployment = Deployment(node_host, [node])
         return node.deployment
 
     def _new_node(self, port: int) -> ServerNode:

@@ -23,7 +23,7 @@ from pyredis_cluster.cli.web.page import live_page
 from pyredis_cluster.cli.web.page_state import PageState
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
 from pyredis_cluster.diagnosis.story import ENTRIES_KEPT
-from pyredis_cluster.testing.servers.base import Hosted
+from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.page_client import Tab
 
 pytestmark = pytest.mark.slow
@@ -32,7 +32,7 @@ PASSWORD = "s3cr3t"
 CONFIG = {"enable-fault-command": "yes", "requirepass": PASSWORD}
 
 
-def watched_nodes_of(servers: Hosted[Any]) -> WatchedNodes:
+def watched_nodes_of(servers: ServerGroup[Any]) -> WatchedNodes:
     return WatchedNodes(
         lambda _: Credentials(password=PASSWORD),
         members=lambda: servers.nodes,

@@ -13,7 +13,7 @@ from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.story import Story
 from pyredis_cluster.diagnosis.survey import Survey
-from pyredis_cluster.testing.servers.base import Hosted
+from pyredis_cluster.testing.servers.base import ServerGroup
 from tests.support.troubles import NODE_TIMEOUT_MS, SCENARIOS, Scenario, expect, expect_no_failover
 
 pytestmark = pytest.mark.slow
@@ -24,7 +24,7 @@ class InProcess:
 
     sleep = staticmethod(asyncio.sleep)
 
-    def __init__(self, servers: Hosted[Any]) -> None:
+    def __init__(self, servers: ServerGroup[Any]) -> None:
         self.nodes = servers.nodes
         self._ids = [getattr(node, "node_id", "") for node in self.nodes]
 

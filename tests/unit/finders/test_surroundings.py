@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from pyredis_cluster.finders.guard import surroundings
-from pyredis_cluster.finders.guard.surroundings import Surroundings
+from pyredis_cluster.finders.guard.surroundings import PatchSnapshot
 
 
 @pytest.fixture
@@ -59,7 +59,7 @@ def app(monkeypatch):
 )
 def test_changes(app, monkeypatch, change, matters):
     order = SimpleNamespace(gateway=SimpleNamespace(), state="new")
-    before = Surroundings([], [order])
+    before = PatchSnapshot([], [order])
     assert before.are_unchanged([])
     exec(change, {"app": app, "order": order, "monkeypatch": monkeypatch})
     assert before.are_unchanged([]) != matters
@@ -69,7 +69,7 @@ def test_changes(app, monkeypatch, change, matters):
 def test_with_blocks_matter_unless_they_only_assert():
     assert_nothing = contextlib.nullcontext
     with contextlib.nullcontext():
-        before = Surroundings([sys._getframe()], [])
+        before = PatchSnapshot([sys._getframe()], [])
         with assert_nothing():
             assert before.are_unchanged([sys._getframe()])
     assert not before.are_unchanged([sys._getframe()])

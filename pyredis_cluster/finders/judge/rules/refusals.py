@@ -8,7 +8,7 @@ from pyredis_cluster.finders.command_sets import SCRIPT_LOADING
 from pyredis_cluster.finders.faults import Fault, Trait
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules.rule import Level, Match, rule
-from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.runs import Run, Sent
 from pyredis_cluster.finders.values import ErrorReply
 
@@ -68,10 +68,10 @@ def _is_loaded_nearby(refused: Sent, run: Run) -> bool:
     return any(sent.command in SCRIPT_LOADING and sha in (sent.reply, *sent.arguments) for sent in nearby)
 
 
-def _innermost_place(sent: Sent) -> Place | None:
+def _innermost_place(sent: Sent) -> SourceLocation | None:
     """The last line before the Redis client, which may be in an installed package."""
     if sent.caller.in_packages:
-        return Place(*sent.caller.in_packages[-1])
+        return SourceLocation(*sent.caller.in_packages[-1])
     return sent.caller.place
 
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from pyredis_cluster.deployment.events.request_texts import shape_of
 from pyredis_cluster.finders.judge.blame import call_site_of, line_to_change
 from pyredis_cluster.finders.judge.evidence import Evidence
-from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.failures import Failure
 from pyredis_cluster.finders.record.runs import Sent
 
@@ -36,14 +36,14 @@ class Match(NamedTuple):
     template: str = ""
     facts: tuple[object, ...] = ()
     """The keys, requests and other records that the report puts into `template`."""
-    place: Place | None = None
+    place: SourceLocation | None = None
     cause: str = ""
     advice: str = ""
     failure: Failure | None = None
     """The failure to show, if that is not the run's own."""
-    call_site: Place | None = None
+    call_site: SourceLocation | None = None
     """The project's line that leads to `place`, if that is in an installed package."""
-    later_site: Place | None = None
+    later_site: SourceLocation | None = None
     """The line of the second of two requests. An ignore comment applies there, too."""
     is_proven: bool = True
     """False if the code may be meant to behave so. An error is then only a warning."""

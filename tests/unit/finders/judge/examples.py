@@ -26,18 +26,18 @@ from pyredis_cluster.finders.judge.derived import derived_at
 from pyredis_cluster.finders.judge.evidence import Evidence
 from pyredis_cluster.finders.judge.rules import follow_up_for, judge
 from pyredis_cluster.finders.points import Point
-from pyredis_cluster.finders.project import Place, Role
+from pyredis_cluster.finders.project import Role, SourceLocation
 from pyredis_cluster.finders.record.failures import Failure, Verdict
 from pyredis_cluster.finders.record.runs import Break, Call, Injection, Listener, Run
 from pyredis_cluster.finders.values import ErrorReply
 from tests.unit.finders.judge.recording import Recording
 
-WORK = Place("app.py:1", "app.py::work")
-ELSEWHERE = Place("app.py:9", "app.py::listen")
-HANDLER = Place("app.py:5", "app.py::handle")
-PACKAGE = Place("lib.py:7", "lib.py::store")
-REDIS_PY = Place("redis/client.py:1", "redis/client.py::execute_command")
-GLIDE = Place("glide/core.py:1", "glide/core.py::set")
+WORK = SourceLocation("app.py:1", "app.py::work")
+ELSEWHERE = SourceLocation("app.py:9", "app.py::listen")
+HANDLER = SourceLocation("app.py:5", "app.py::handle")
+PACKAGE = SourceLocation("lib.py:7", "lib.py::store")
+REDIS_PY = SourceLocation("redis/client.py:1", "redis/client.py::execute_command")
+GLIDE = SourceLocation("glide/core.py:1", "glide/core.py::set")
 CALLER = Caller(source=WORK.line, function=WORK.function, origin="test_app.py:1")
 
 
@@ -63,7 +63,7 @@ _TAGS = {*_FAULT_TAGS, "fault", "retry", "piped", "other", "worker", "package", 
 
 class _Script(NamedTuple):
     requests: str
-    client: Place
+    client: SourceLocation
     raised: Failure
     fields: dict
 

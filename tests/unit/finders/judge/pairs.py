@@ -8,7 +8,7 @@ import sys
 from pyredis_cluster.finders.callers import Caller
 from pyredis_cluster.finders.judge.caches import Caches
 from pyredis_cluster.finders.judge.races import race_in
-from pyredis_cluster.finders.project import Place
+from pyredis_cluster.finders.project import SourceLocation
 from pyredis_cluster.finders.record.runs import Call, Overlap, Run
 from pyredis_cluster.finders.values import Response, value_of
 from tests.unit.finders.judge.examples import CRASH, error
@@ -43,7 +43,7 @@ class _Play:
             if len(self._numbers[number]) == pause:
                 self._call(1 - number, None)
             frame = sys._getframe(1)
-            caller = Caller(path=(Place(f"app.py:{frame.f_lineno}", frame.f_code.co_name),))
+            caller = Caller(path=(SourceLocation(f"app.py:{frame.f_lineno}", frame.f_code.co_name),))
             sent = self._recording.send(request, (number, connection), caller=caller)
             self._numbers[number].append(sent.number)
             return sent.reply

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 MemberT = TypeVar("MemberT", bound=Member)
 
 
-class Place(ABC, Generic[MemberT]):
+class NodeHost(ABC, Generic[MemberT]):
     """What the life cycle needs beside its nodes."""
 
     timeline: Timeline

@@ -294,6 +294,7 @@ MOVED: dict[str, str] = {
     "keyspace.vectors.operators": "modules.vector_sets.operators",
     "keyspace.vectors.projection": "modules.vector_sets.projection",
     "keyspace.vectors.quantization": "modules.vector_sets.quantization",
+    "moved": "_compat.moved",
     "persistence.rdb.lzf_compress": "persistence.rdb.lzf",
     "persistence.rdb.values": "persistence.rdb.modules",
     "persistence.rdb.vector_sets": "modules.vector_sets.value persistence.rdb.modules "
@@ -405,8 +406,8 @@ MOVED: dict[str, str] = {
     "testing.fault_runs.story": "finders.report.timeline",
     "testing.fault_runs.traffic": "finders.inject.traffic",
     "testing.faults": "deployment.faults",
-    "testing.hosted": "testing.servers.base",
-    "testing.servers.hosted": "testing.servers.base",
+    "testing.hosted": "testing.servers.base Hosted=ServerGroup",
+    "testing.servers.hosted": "testing.servers.base Hosted=ServerGroup",
     "testing.ini": "testing.fixtures.ini",
     "testing.interception": "testing.servers.interception",
     "testing.local_client": "deployment.local_client",
