@@ -231,7 +231,7 @@ class _WithCommand(GroupedCommand):
     heading=Heading.COMMON,
     multiple=True,
     metavar="NAME=TEMPLATE",
-    help="Set an extra environment variable, such as CACHE={url} or SEED={host}:{port}. Can be repeated.",
+    help="Set an extra environment variable, such as CACHE={url} or ADDRESS={host}:{port}. Can be repeated.",
 )
 @tool_options
 @click.pass_context

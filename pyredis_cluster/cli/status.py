@@ -89,11 +89,13 @@ def show_page(address: Address, credentials: Credentials, *, interval_s: float, 
 
     with contextlib.closing(_observer(address, credentials)) as observer:
         try:
-            seed = _announced(observer, address)
+            startup_address = _announced(observer, address)
         except AdminError as error:
             return _fail(error, is_json=is_json)
     note = f"Read-only: the nodes are polled every {interval_s:g} s, so their messages are not shown."
-    watched = WatchedNodes(lambda _: credentials, [seed], is_read_only=True, note=note, poll_s=interval_s)
+    watched = WatchedNodes(
+        lambda _: credentials, [startup_address], is_read_only=True, note=note, poll_s=interval_s
+    )
 
     async def serve() -> None:
         async with live_page(watched) as web:

@@ -20,8 +20,8 @@ from pyredis_cluster.server import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
     from pyredis_cluster.deployment.profiles.profile import Profile
-    from pyredis_cluster.deployment.seed.seeded_data import SeededData
     from pyredis_cluster.server.cluster.driver import ClusterDriver
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.server.storage.handover import Handover
@@ -70,7 +70,7 @@ class LocalNode(ABC):
         self.port = port
         self.endpoint_port = 0
         """The port of the endpoint while this node has it; else 0."""
-        self._seeded_data: SeededData | None = None
+        self._data_keeper: DataKeeper | None = None
         self._handover: Handover | None = None
         self._profile = profile
         self._server: Server | None = None
@@ -369,19 +369,19 @@ class LocalNode(ABC):
         self._cleared = self.server
 
 
-def seeded_data_of(node: LocalNode) -> SeededData | None:
+def data_keeper_of(node: LocalNode) -> DataKeeper | None:
     """The data to which a reset returns the node; None if it empties the node."""
-    return node._seeded_data
+    return node._data_keeper
 
 
-def set_seeded_data(node: LocalNode, data: SeededData | None) -> None:
-    """Change what `seeded_data_of` returns."""
-    node._seeded_data = data
+def set_data_keeper(node: LocalNode, data: DataKeeper | None) -> None:
+    """Change what `data_keeper_of` returns."""
+    node._data_keeper = data
 
 
-def clear_to_seed(node: LocalNode) -> None:
-    """Like `LocalNode.clear`, but a node that has a seed gets that back."""
-    node._clear(delete_data if node._seeded_data is None else node._seeded_data.restore)
+def clear_to_initial_data(node: LocalNode) -> None:
+    """Like `LocalNode.clear`, but a node that has initial data gets that back."""
+    node._clear(delete_data if node._data_keeper is None else node._data_keeper.restore)
 
 
 def delete_snapshot(node: LocalNode) -> None:
@@ -428,8 +428,8 @@ def needs_clearing(node: LocalNode) -> bool:
     """Whether a running node has been started or used since its last `clear`."""
     if node._cleared is not node.server or was_used(node.server, node._settings):
         return True
-    if node._seeded_data is not None:
-        return not node._seeded_data.is_intact(node.server)
+    if node._data_keeper is not None:
+        return not node._data_keeper.is_intact(node.server)
     return node.server.state.keyspace.key_count() > 0
 
 

@@ -5,7 +5,7 @@ class StartError(Exception):
     """A server cannot start; the reason is in the log."""
 
 
-class SeedError(StartError):
+class InitialDataError(StartError):
     """The data with which servers should start cannot be loaded. The text names the place and the cause."""
 
 

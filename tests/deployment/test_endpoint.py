@@ -69,7 +69,7 @@ def test_it_follows_the_sentinels(redis_sentinel):
     assert port_behind(redis_sentinel.endpoint[1]) == redis_sentinel.primary.port
 
 
-def test_the_seed_of_a_cluster_stays_while_every_node_is_replaced():
+def test_the_startup_address_of_a_cluster_stays_while_every_node_is_replaced():
     with Cluster(primaries=2, replicas_per_primary=0, endpoint=True) as cluster:
         url, first = cluster.url, cluster.addresses
         with cluster.client() as client:

@@ -52,12 +52,12 @@ def listens(address: str) -> bool:
 
 
 def test_variables_name_the_nodes_and_no_others(tmp_path: Path) -> None:
-    templates = ("--env", 'SEED={"port": {port}}', "--env", "CACHE")
+    templates = ("--env", 'STARTUP={"port": {port}}', "--env", "CACHE")
     found = variables(tmp_path, *templates, REDIS_PASSWORD="of production", OTHER="kept")
     port = int(found["REDIS_PORT"])
     assert found["REDIS_URL"] == found["CACHE"] == f"redis://{found['REDIS_HOST']}:{port}"
     assert found["REDIS_NODES"] == ",".join(f"127.0.0.1:{port + at}" for at in range(6))
-    assert (json.loads(found["SEED"]), found["OTHER"]) == ({"port": port}, "kept")
+    assert (json.loads(found["STARTUP"]), found["OTHER"]) == ({"port": port}, "kept")
     assert "REDIS_PASSWORD" not in found
     assert not listens(f"127.0.0.1:{port}")
 

@@ -64,7 +64,7 @@ def cluster():
 
 
 @pytest.fixture
-def seed(cluster):
+def startup_address(cluster):
     """The address of the first node."""
     return cluster.nodes[0].address
 
@@ -149,8 +149,8 @@ def test_run():
     run("pyredis-cluster run --", sys.executable, "-c", script, code=7)
 
 
-def test_status(cluster, seed):
-    shown = run(f"pyredis-cluster status {seed}")
+def test_status(cluster, startup_address):
+    shown = run(f"pyredis-cluster status {startup_address}")
     assert all(str(node.port) in shown for node in cluster.nodes)
 
 
@@ -164,76 +164,80 @@ def test_cluster_create(admin, empty_node):
     assert {node.client().cluster("info")["cluster_slots_assigned"] for node in nodes} == {"16384"}
 
 
-def test_cluster_check(admin, cluster, seed):
+def test_cluster_check(admin, cluster, startup_address):
     cluster.half_migrate(5)
-    shown = admin(f"check {seed}", code=1)
+    shown = admin(f"check {startup_address}", code=1)
     assert "The following slots are open: 5." in shown
 
 
-def test_cluster_info(admin, seed):
-    assert "[OK] 1 keys in 2 masters." in admin(f"info {seed}")
+def test_cluster_info(admin, startup_address):
+    assert "[OK] 1 keys in 2 masters." in admin(f"info {startup_address}")
 
 
-def test_cluster_fix(admin, cluster, seed):
+def test_cluster_fix(admin, cluster, startup_address):
     cluster.half_migrate("b", moved=0)
-    admin(f"fix {seed}", "--cluster-pipeline 5")
+    admin(f"fix {startup_address}", "--cluster-pipeline 5")
     assert cluster.nodes[1].client().get("b") == b"value"
 
 
-def test_cluster_reshard(admin, cluster, seed):
+def test_cluster_reshard(admin, cluster, startup_address):
     target = cluster.nodes[1]
     options = f"--cluster-from all --cluster-to {target.node_id} --cluster-slots 2 --cluster-yes"
-    admin(f"reshard {seed}", options)
+    admin(f"reshard {startup_address}", options)
     assert target.slots == [(0, 1), (8192, 16383)]
 
 
-def test_cluster_rebalance(admin, cluster, seed):
+def test_cluster_rebalance(admin, cluster, startup_address):
     first, second = cluster.primaries
     admin(
-        f"rebalance {seed}",
+        f"rebalance {startup_address}",
         f"--cluster-threshold 0.01 --cluster-weight {first.node_id}=8190 {second.node_id}=8194",
     )
     assert second.slots == [(0, 1), (8192, 16383)]
 
 
-def test_cluster_add_node(admin, cluster, seed, empty_node):
+def test_cluster_add_node(admin, cluster, startup_address, empty_node):
     new, primary = empty_node(), cluster.nodes[1]
-    admin(f"add-node {new.address} {seed}", f"--cluster-slave --cluster-master-id {primary.node_id}")
+    admin(
+        f"add-node {new.address} {startup_address}", f"--cluster-slave --cluster-master-id {primary.node_id}"
+    )
     assert new.client().info()["master_port"] == primary.port
 
 
-def test_cluster_del_node(admin, cluster, seed):
+def test_cluster_del_node(admin, cluster, startup_address):
     *others, last = cluster.nodes
-    admin(f"del-node {seed} {last.node_id}")
+    admin(f"del-node {startup_address} {last.node_id}")
     assert set(others[0].client().cluster("nodes")) == {node.address for node in others}
 
 
 @pytest.mark.parametrize("admin", CLUSTER_SPELLINGS, indirect=True)
-def test_cluster_call(admin, cluster, seed):
-    admin(f"call {seed} config set maxmemory 1gb", "--cluster-only-masters")
+def test_cluster_call(admin, cluster, startup_address):
+    admin(f"call {startup_address} config set maxmemory 1gb", "--cluster-only-masters")
     assert [node.client().info()["maxmemory"] for node in cluster.nodes] == [1 << 30, 1 << 30, 0, 0]
 
 
-def test_cluster_set_timeout(admin, cluster, seed):
-    admin(f"set-timeout {seed} 12345")
+def test_cluster_set_timeout(admin, cluster, startup_address):
+    admin(f"set-timeout {startup_address} 12345")
     for node in cluster.nodes:
         assert node.client().config_get("cluster-node-timeout") == {"cluster-node-timeout": "12345"}
 
 
-def test_cluster_import(admin, cluster, seed, redis_server):
+def test_cluster_import(admin, cluster, startup_address, redis_server):
     redis_server.client().set("b", "new")
-    admin(f"import {seed}", f"--cluster-from {redis_server.address} --cluster-copy --cluster-replace")
+    admin(
+        f"import {startup_address}", f"--cluster-from {redis_server.address} --cluster-copy --cluster-replace"
+    )
     assert cluster.client().get("b") == redis_server.client().get("b") == b"new"
 
 
-def test_cluster_backup(admin, seed):
-    admin(f"backup {seed} .")
+def test_cluster_backup(admin, startup_address):
+    admin(f"backup {startup_address} .")
     assert sorted(b"value" in path.read_bytes() for path in Path().glob("*.rdb")) == [False, True]
     assert len(json.loads(Path("nodes.json").read_text())) == 4
 
 
-def test_options_that_a_subcommand_lacks_are_ignored_before_cluster(seed):
-    assert run(f"pyredis-cli -c --cluster-slots 5 --cluster call {seed} ping").count("PONG") == 4
+def test_options_that_a_subcommand_lacks_are_ignored_before_cluster(startup_address):
+    assert run(f"pyredis-cli -c --cluster-slots 5 --cluster call {startup_address} ping").count("PONG") == 4
 
 
 def test_unknown_options_are_refused_before_cluster():

@@ -22,8 +22,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name != "posix", reason="n
 
 
 @pytest.fixture(autouse=True)
-def _seed(tmp_path):
-    (tmp_path / "seed").write_text("MSET a 1 b 1")
+def _data_file(tmp_path):
+    (tmp_path / "data.redis").write_text("MSET a 1 b 1")
 
 
 @contextlib.contextmanager
@@ -38,8 +38,8 @@ def kept(directory, *options):
 
 
 @pytest.mark.parametrize("way", [(), ("--processes",)])
-def test_fault_reset_returns_to_the_seed(tmp_path, way):
-    with up_with_faults(tmp_path, "--primaries", "2", "--load", "seed", *way) as (_, ports):
+def test_fault_reset_returns_to_the_initial_data(tmp_path, way):
+    with up_with_faults(tmp_path, "--primaries", "2", "--load", "data.redis", *way) as (_, ports):
         for change in (["PING"], ["FAULT", "NODE", ports[2], "KILL"], ["PING"]):
             assert [ask(port, "DBSIZE") for port in ports] == [b"1"] * 4
             assert ask(ports[0], "GET", "b") == b"1"
@@ -50,18 +50,18 @@ def test_fault_reset_returns_to_the_seed(tmp_path, way):
 
 @pytest.mark.short
 def test_only_a_new_directory_is_filled(tmp_path):
-    with kept(tmp_path, "--load", "seed") as (_, note):
-        assert note == "Loaded 2 keys from seed; 0 had expired."
-    (tmp_path / "seed").write_text("SET c 1")
-    with kept(tmp_path, "--load", "seed") as (port, note):
-        assert note == "Not loaded, as kept has the data of an earlier start: seed."
+    with kept(tmp_path, "--load", "data.redis") as (_, note):
+        assert note == "Loaded 2 keys from data.redis; 0 had expired."
+    (tmp_path / "data.redis").write_text("SET c 1")
+    with kept(tmp_path, "--load", "data.redis") as (port, note):
+        assert note == "Not loaded, as kept has the data of an earlier start: data.redis."
         assert ask(port, "DBSIZE") == b"2"
 
 
 @pytest.mark.short
 def test_a_failed_load_leaves_no_directory(tmp_path):
     (tmp_path / "bad").write_text("SET c")
-    done = run(OURS, *KEPT, "--load", "seed", "--load", "bad", directory=tmp_path)
+    done = run(OURS, *KEPT, "--load", "data.redis", "--load", "bad", directory=tmp_path)
     assert done == (
         1,
         "Cannot load bad, line 1: ERR wrong number of arguments for 'set' command. To go on after failing"
@@ -79,7 +79,7 @@ def test_a_load_that_a_node_refuses_saves_nothing(tmp_path, way):
     options = ("--json", "--port", "auto", "--dir", "kept", "--load", "rule")
     code, text = run(OURS, "up", *shape, *options, directory=tmp_path)
     assert code == 1
-    assert text.startswith("Cannot load the seed: a compaction rule")
+    assert text.startswith("Cannot load the initial data: a compaction rule")
     assert not (tmp_path / "kept").exists()
 
 
@@ -93,7 +93,7 @@ def test_an_interrupted_load_begins_again(tmp_path, name):
         process.signal(getattr(signal, name))
         process.signal(signal.SIGCONT)
         process.wait()
-    with kept(tmp_path, "--load", "seed") as (port, _):
+    with kept(tmp_path, "--load", "data.redis") as (port, _):
         assert ask(port, "DBSIZE") == b"2"
 
 
@@ -112,14 +112,14 @@ def test_run(tmp_path):
         "--sentinels",
         "1",
         "--load",
-        "seed",
+        "data.redis",
         "--",
         sys.executable,
         "-c",
         code,
         directory=tmp_path,
     )
-    assert done == (0, "Loaded 2 keys from seed; 0 had expired.\n2\n")
+    assert done == (0, "Loaded 2 keys from data.redis; 0 had expired.\n2\n")
 
 
 @pytest.mark.parametrize("path", ["-", "/dev/stdin", "/dev/fd/{}"])
@@ -146,7 +146,7 @@ def test_a_detached_server_loads_a_pipe_with_the_choices(tmp_path, path):
 
 @pytest.mark.parametrize("shape", [(), ("--standalone", "--replicas", "1"), ("--sentinels", "3")], ids=str)
 def test_the_directory_of_another_up_loads_without_its_replicas(tmp_path, shape):
-    first = ("up", "--json", "--port", "auto", "--dir", "first", "--load", "seed", *shape)
+    first = ("up", "--json", "--port", "auto", "--dir", "first", "--load", "data.redis", *shape)
     with started(OURS, *first, directory=tmp_path) as process:
         process.wait_for("\n")
         process.signal(signal.SIGINT)

@@ -25,7 +25,7 @@ from pyredis_cluster.cli.up.shape import (
     remembered,
 )
 from pyredis_cluster.config.image_tags import Emulated, emulated_for
-from pyredis_cluster.deployment.seed.choices import LoadChoices
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 AUTO: Final = "auto"

@@ -156,11 +156,11 @@ class Fleet(NodeHost[Any]):
     async def start(self) -> None:
         """Start all nodes; wait until they are ready or have `problems`. Raises StartError and UpError."""
         if self.options.load:
-            await self._read_seed()
+            await self._read_initial_data()
         await self.deployment.start()
         if self.options.load and self.is_kept:
             for node in self.deployment.nodes:  # No later start will load the files again.
-                await node.call(UpNode.save_seed)
+                await node.call(UpNode.save_initial_data)
         if self.is_kept and self.options.shape.is_cluster:
             from pyredis_cluster.cli.up.moved_keys import review_moved_keys
 
@@ -169,16 +169,18 @@ class Fleet(NodeHost[Any]):
         await self._examine()
         self._is_loading = False
 
-    async def _read_seed(self) -> None:
-        from pyredis_cluster.deployment.seed.reading import SeedReader
-        from pyredis_cluster.deployment.seeding import Seeding
+    async def _read_initial_data(self) -> None:
+        from pyredis_cluster.deployment.data_distribution import DataDistributor
+        from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
 
         config = node_config(self.options, self._plans[0])
-        show_progress = StartProgress(self.tell_progress).show_seed
-        reader = SeedReader(config, time.time_ns() // 1_000_000, show_progress, self.options.load_choices)
-        seed, self.load_summary = await reader.read(self.options.load)
+        show_progress = StartProgress(self.tell_progress).show_loading
+        reader = InitialDataReader(
+            config, time.time_ns() // 1_000_000, show_progress, self.options.load_choices
+        )
+        data, self.load_summary = await reader.read(self.options.load)
         may_be_reset = not self.is_kept and config.text("enable-fault-command") != "no"
-        self.deployment.seeding = Seeding(seed, show_progress, may_be_reset=may_be_reset)
+        self.deployment.distributor = DataDistributor(data, show_progress, may_be_reset=may_be_reset)
 
     async def wait_until_ready(self) -> None:
         """Wait until the `problems` are gone."""

@@ -11,6 +11,13 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
+from pyredis_cluster.cli.up.load_directory import (
+    finish_load,
+    is_new,
+    loading_into,
+    undo_unfinished_load,
+    unused_dump_notes,
+)
 from pyredis_cluster.cli.up.options import (
     NodePlan,
     UpOptions,
@@ -30,13 +37,6 @@ from pyredis_cluster.cli.up.options import (
 from pyredis_cluster.cli.up.report import complain, notes_of
 from pyredis_cluster.cli.up.saved_nodes import begin_first_start, end_first_start, saved_nodes
 from pyredis_cluster.cli.up.scratch import scratch_directory
-from pyredis_cluster.cli.up.seed_directory import (
-    finish_load,
-    is_new,
-    loading_into,
-    undo_unfinished_load,
-    unused_dump_notes,
-)
 from pyredis_cluster.cli.up.sentinel_backup import (
     backing_up_sentinels,
     discard_sentinel_backup,
@@ -45,7 +45,7 @@ from pyredis_cluster.cli.up.sentinel_backup import (
 from pyredis_cluster.cli.up.sentinels import rename_master
 from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
 from pyredis_cluster.config.bind import client_host
-from pyredis_cluster.server.errors import SeedError, StartError
+from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.server.storage.installation import follow_installation
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class Nodes:
         self.fleet.is_restart = remembered(self.options.directory) is not None
         try:
             failure = await _start(self.fleet)
-        except SeedError as error:
+        except InitialDataError as error:
             await self.end()
             raise UpError(str(error)) from None
         if failure:
@@ -253,7 +253,7 @@ def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
 async def _start(fleet: Fleet) -> str:
     """Start all nodes, and wait until they are ready or were stopped.
 
-    Returns why they cannot be started, or an empty text. Raises SeedError.
+    Returns why they cannot be started, or an empty text. Raises InitialDataError.
     """
     ready = asyncio.ensure_future(fleet.start())
     stopped = asyncio.ensure_future(fleet.wait_until_stopped())
@@ -265,7 +265,7 @@ async def _start(fleet: Fleet) -> str:
     error = None if ready.cancelled() else ready.exception()
     if error is None or fleet.is_stopped:
         return ""
-    if isinstance(error, SeedError):
+    if isinstance(error, InitialDataError):
         raise error
     if isinstance(error, (UpError, StartError, RuntimeError)):
         return str(error) or "The nodes cannot be started."

@@ -138,7 +138,7 @@ class UpNode(LocalNode):
             return False, True  # An unfinished start leaves the files as they are.
         return shutdown_options(self.server.config, signal_name, keeps=self._options.directory is not None)
 
-    def save_seed(self) -> None:
+    def save_initial_data(self) -> None:
         """Write a primary's snapshot if that is how it keeps its data. Raises StartError."""
         config = self.server.config
         if self.is_replica or config.is_sentinel or config.flag("appendonly") or not config.save_points:

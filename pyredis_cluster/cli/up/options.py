@@ -19,7 +19,7 @@ from pyredis_cluster.config.command_line import CommandLine, parse_command_line
 from pyredis_cluster.config.directives import SECTIONS, find, names_of, similar_name
 from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError, SourceLine, load_text
 from pyredis_cluster.config.plain_text import odd_option
-from pyredis_cluster.deployment.seed.choices import LoadChoices
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET as BUS_PORT_OFFSET
 from pyredis_cluster.protocol.words import quote_word, split_words
 from pyredis_cluster.server.net.sockets import loopback_addresses

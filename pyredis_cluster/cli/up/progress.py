@@ -73,7 +73,7 @@ class StartProgress:
         if is_shown and any(each.text == _LOADING for each in work.values()):
             self._advise()
 
-    def show_seed(self, text: str) -> None:
+    def show_loading(self, text: str) -> None:
         """Show how far the files of --load are."""
         if self._show(text):
             self._advise()

@@ -30,9 +30,9 @@ def page_of(nodes: Nodes) -> AbstractAsyncContextManager[str]:
         master_name=endpoints.master_name,
     )
     if not fleet.is_local:
-        seeds = [Address(options.host, node.port, 0) for node in fleet.deployment.nodes]
+        startup_addresses = [Address(options.host, node.port, 0) for node in fleet.deployment.nodes]
         note = "With --processes, nodes are polled. Kill or pause them with signals to their processes."
-        return live_page(replace(watched, seeds=seeds, note=note))
+        return live_page(replace(watched, startup_addresses=startup_addresses, note=note))
     keeps_data = options.directory is not None
     note = "With --dir, the nodes and their data stay: there is no reset, and no new node." * keeps_data
     return live_page(

@@ -53,7 +53,7 @@ class PageState:
         members = self.watched.members()
         self.survey = survey = self._source.survey()
         reporting = [f"{each.host}:{each.port}" for each in members]
-        reporting += map(str, self.watched.seeds) if self.watched.timeline is not None else ()
+        reporting += map(str, self.watched.startup_addresses) if self.watched.timeline is not None else ()
         self.story.follow(survey, time.time(), reporting)
         self._taps.attach(members, on=is_watched)
         addresses = {node.node_id: node.address for node in survey.nodes}

@@ -41,7 +41,7 @@ class Source:
             named = {addresses.get(each.node_id, each.address) for each in others if each.doubt != "lost"}
             # A cluster node that all others have forgotten has left.
             known = named if asked[0].is_cluster else named | known
-        self._poll_only((known | set(map(str, self._watched.seeds))) - own.keys())
+        self._poll_only((known | set(map(str, self._watched.startup_addresses))) - own.keys())
         nodes = [node for node in nodes if node.beliefs or node.address in known]
         return Survey(nodes)
 

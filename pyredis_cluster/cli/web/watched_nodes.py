@@ -22,8 +22,9 @@ class RefusalError(Exception):
 class WatchedNodes:
     """The nodes of a page.
 
-    `members` returns those in this process. All others are polled: `seeds`, and those that any node knows.
-    `credentials` gives the login for an address. `timeline` has the events of the members and the seeds.
+    `members` returns those in this process. All others are polled: the `startup_addresses`, and the nodes
+    that any node knows. `credentials` gives the login for an address.
+    `timeline` has the events of the members and of the nodes at the startup addresses.
 
     Without `clock`, the nodes allow no faults or run in other processes. `add_node` starts another cluster
     node; it is None where the set of nodes is fixed. `keeps_data` forbids a reset. If `is_read_only`, nodes
@@ -31,7 +32,7 @@ class WatchedNodes:
     """
 
     credentials: Callable[[str], Credentials]
-    seeds: Sequence[Address] = ()
+    startup_addresses: Sequence[Address] = ()
     members: Callable[[], Sequence[LocalNode]] = tuple
     timeline: Timeline | None = None
     clock: Clock | None = None

@@ -11,7 +11,7 @@ from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import (
     LocalNode,
     Member,
-    clear_to_seed,
+    clear_to_initial_data,
     mark_as_new,
     needs_clearing,
     prepare_clearing,
@@ -32,7 +32,7 @@ from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.deployment.seeding import Seeding
+    from pyredis_cluster.deployment.data_distribution import DataDistributor
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 STEP_LIMIT_S: Final = 60.0
@@ -51,7 +51,7 @@ class Deployment(Generic[MemberT]):
         """All nodes, also those that are down."""
         self.endpoint: Endpoint[MemberT] | None = None
         """The owner may set it before the start."""
-        self.seeding: Seeding | None = None
+        self.distributor: DataDistributor | None = None
         """The owner may set it before the start."""
         self.has_ended = False
         self.on_end: list[Callable[[], object]] = []
@@ -84,16 +84,16 @@ class Deployment(Generic[MemberT]):
     async def start(self) -> None:
         """Start all nodes, and wait until they serve clients. Raises StartError."""
         await self._start_all(self._launch, forget=False)
-        await self._load_seed()
+        await self._load_initial_data()
         await self._each(self.running, mark_as_new)
 
-    async def _load_seed(self) -> None:
-        if self.seeding is None:
+    async def _load_initial_data(self) -> None:
+        if self.distributor is None:
             return
         servers = [each for each in await states_of(self.nodes) if each.watched is None]
-        await self.seeding.load(shards_of(self.nodes, servers), self._catch_up)
-        if not self.seeding.may_be_reset:
-            self.seeding = None  # This frees its copy of the data.
+        await self.distributor.load(shards_of(self.nodes, servers), self._catch_up)
+        if not self.distributor.may_be_reset:
+            self.distributor = None  # This frees its copy of the data.
 
     async def _start_all(self, launch: Callable[[], Any], *, forget: bool) -> None:
         async def start() -> None:
@@ -201,7 +201,7 @@ class Deployment(Generic[MemberT]):
             await self._cancel_operations()
             await self._take_nodes(self._first_nodes)
             await self._start_all(self._launch_as_at_first, forget=True)
-            await self._load_seed()
+            await self._load_initial_data()
             await self._each(self.running, mark_as_new)
             self.node_host.timeline.begin()
 
@@ -235,12 +235,12 @@ class Deployment(Generic[MemberT]):
         for shard in shards_of(self.nodes, states):
             if any([await node.call(needs_clearing) for node in shard.nodes]):
                 used.append(shard)
-        if self.seeding is not None:
+        if self.distributor is not None:
             for shard in used:
-                await self.seeding.gather_changes(shard)
-        await self._each([shard.primary for shard in used], clear_to_seed)
+                await self.distributor.gather_changes(shard)
+        await self._each([shard.primary for shard in used], clear_to_initial_data)
         await self._catch_up()  # first, so that the replicas' statistics do not count the FLUSHALL
-        await self._each([node for shard in used for node in shard.replicas], clear_to_seed)
+        await self._each([node for shard in used for node in shard.replicas], clear_to_initial_data)
 
     def _have_first_roles(self, states: Sequence[State]) -> bool:
         return states[0].primary is None

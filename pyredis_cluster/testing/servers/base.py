@@ -15,12 +15,12 @@ from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.endpoint import Endpoint, old_connections_of
 from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.ports import PortReservation
-from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.deployment.waiting import at_once
-from pyredis_cluster.server.errors import SeedError, StartError
+from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 _NodeT = TypeVar("_NodeT", bound=Node)
 
-SeedFiles = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
+InitialDataFiles = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
 _STARTS_TRIED = 5
 _COMPLAINTS_SHOWN = 10
@@ -69,7 +69,7 @@ def profile_of(hosted: str | os.PathLike[str] | None) -> Profile | None:
     return load_profile(os.fspath(hosted))
 
 
-def paths_in(load: SeedFiles | None) -> list[str]:
+def paths_in(load: InitialDataFiles | None) -> list[str]:
     """Read the option `load`. Raises TypeError."""
     if isinstance(load, str | os.PathLike):
         return [os.fspath(load)]
@@ -108,7 +108,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         endpoint: bool | str = False,
         down_after_ms: int = 0,
         profile: Profile | None = None,
-        load: SeedFiles | None = None,
+        load: InitialDataFiles | None = None,
         load_choices: LoadChoices | None = None,
     ) -> None:
         if isinstance(seed, str | bytes | os.PathLike | list | tuple):
@@ -192,7 +192,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
                 await self._start_nodes()
-            except SeedError:
+            except InitialDataError:
                 self._end()
                 raise
             except StartError as error:
@@ -212,18 +212,18 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     async def _start_nodes(self) -> None:
         if self._files_to_load:
-            await self._read_seed()
+            await self._read_initial_data()
         await self.deployment.start()
 
-    async def _read_seed(self) -> None:
-        from pyredis_cluster.deployment.seed.reading import SeedReader
-        from pyredis_cluster.deployment.seeding import Seeding
+    async def _read_initial_data(self) -> None:
+        from pyredis_cluster.deployment.data_distribution import DataDistributor
+        from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
 
         clock = self.surroundings.clock
         now_ms = self.load_time_ms or getattr(clock, "data_unix_ns", clock.unix_ns)() // 1_000_000
-        reader = SeedReader(config_of(self.nodes[0]), now_ms, choices=self._load_choices)
-        seed, self.load_summary = await reader.read(self._files_to_load)
-        self.deployment.seeding = Seeding(seed, keeps_expiry_times=self.load_time_ms is None)
+        reader = InitialDataReader(config_of(self.nodes[0]), now_ms, choices=self._load_choices)
+        data, self.load_summary = await reader.read(self._files_to_load)
+        self.deployment.distributor = DataDistributor(data, keeps_expiry_times=self.load_time_ms is None)
 
     def _create_certificates(self) -> Certificates:
         # Imported here, as most tests need no certificates.

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.deployment.cluster.slot_migration import owner_of
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.clustered import Clustered
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
@@ -102,7 +102,7 @@ class Cluster(ServerGroup[ClusterNode]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
-        load: SeedFiles | None = None,
+        load: InitialDataFiles | None = None,
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
@@ -213,10 +213,15 @@ class Cluster(ServerGroup[ClusterNode]):
     @property
     def url(self) -> str:
         """The URL of the endpoint, or else of the first node, with the password if there is one."""
-        return self.nodes[0].url_at(self.seeds[0][1])
+        return self.nodes[0].url_at(self.startup_addresses[0][1])
 
     @property
     def seeds(self) -> list[tuple[str, int]]:
+        """The former name of `startup_addresses`."""
+        return self.startup_addresses
+
+    @property
+    def startup_addresses(self) -> list[tuple[str, int]]:
         """The host and port of the endpoint, or else of every node: where `client` asks for the others."""
         return [self.endpoint] if self.endpoint else self.addresses
 
@@ -225,7 +230,7 @@ class Cluster(ServerGroup[ClusterNode]):
         """All nodes, or the endpoint, in the form that the asynchronous `RedisCluster` of redis-py takes."""
         from pyredis_cluster.testing.clients.originals import AsyncClusterNode
 
-        return [AsyncClusterNode(host, port) for host, port in self.seeds]
+        return [AsyncClusterNode(host, port) for host, port in self.startup_addresses]
 
     def client(self, **options: Any) -> RedisCluster:
         """An asynchronous redis-py client of the cluster.

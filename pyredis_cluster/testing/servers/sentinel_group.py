@@ -7,15 +7,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from pyredis_cluster.config.bind import client_host
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.replicated import Replicated
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import (
@@ -124,7 +124,7 @@ class SentinelGroup(ServerGroup[Node]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
-        load: SeedFiles | None = None,
+        load: InitialDataFiles | None = None,
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,

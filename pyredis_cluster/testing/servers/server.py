@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
-from pyredis_cluster.deployment.seed.choices import LoadChoices
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import SeedFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
@@ -91,7 +91,7 @@ class Server(ServerGroup[ServerNode]):
         modules: str | None = None,
         endpoint: bool | str = False,
         hosted: str | os.PathLike[str] | None = None,
-        load: SeedFiles | None = None,
+        load: InitialDataFiles | None = None,
         load_db: int | None = None,
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
@@ -124,7 +124,7 @@ class Server(ServerGroup[ServerNode]):
     async def _start_nodes(self) -> None:
         await super()._start_nodes()
         if "dir" in self._directives and _has_loaded_files(self.nodes[0]):
-            from pyredis_cluster.deployment.seeding import keep_present_data
+            from pyredis_cluster.deployment.data_distribution import keep_present_data
 
             keep_present_data(self.nodes[0])  # Emptying the server would empty these files, too.
 

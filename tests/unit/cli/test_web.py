@@ -233,16 +233,18 @@ async def test_faults_are_not_sent_to_sentinels() -> None:
 
 async def test_a_polled_group_is_read_only() -> None:
     async with SentinelGroup(replicas=1, config={"requirepass": PASSWORD}) as group:
-        seed = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
+        startup_address = Address(group.sentinels[0].host, group.sentinels[0].port, 0)
         watched = WatchedNodes(
-            lambda _: Credentials(password=PASSWORD), [seed], is_read_only=True, poll_s=0.05
+            lambda _: Credentials(password=PASSWORD), [startup_address], is_read_only=True, poll_s=0.05
         )
         async with opened(watched) as page:
             frame = await page.frame(lambda frame: [each["state"] for each in frame["nodes"]] == ["up"] * 5)
             assert frame["reasons"][0]["text"].endswith("with 1 replica in sync, watched by 3 sentinels.")
             assert frame["allowed"] == []
             for kind in ("console", "traffic", "act", "speed"):
-                refusal = await page.ask(kind, node=str(seed), line="PING", action="failover", on=True)
+                refusal = await page.ask(
+                    kind, node=str(startup_address), line="PING", action="failover", on=True
+                )
                 assert refusal.startswith("This page has no")
 
 

@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from pyredis_cluster.deployment.seed.files import begins_with_command, content_of, refusal
-from pyredis_cluster.deployment.seed.roles import current_folders, is_directory_of_up
+from pyredis_cluster.deployment.initial_data.files import begins_with_command, content_of, refusal
+from pyredis_cluster.deployment.initial_data.roles import current_folders, is_directory_of_up
 from pyredis_cluster.persistence.aof.manifest import ManifestError, parse_manifest
 from pyredis_cluster.server.storage.aof_mark import AOF_MARK, is_newer_than_aof
 from pyredis_cluster.server.storage.import_log import IMPORT_LOG_NAME
@@ -46,7 +46,7 @@ def is_named_as_aof(path: str) -> bool:
 
 
 def find_backups(paths: Sequence[str], note: Callable[[str], None]) -> list[Backup]:
-    """The backups in these files and folders. `note` is told which files are left out. Raises SeedError."""
+    """Return the backups in these paths, and pass skipped files to `note`. Raises InitialDataError."""
     backups: list[Backup] = []
     for path in paths:
         if os.path.isdir(path):

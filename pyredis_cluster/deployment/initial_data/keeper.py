@@ -1,4 +1,4 @@
-"""Gives one node its shard's part of the seed, and later undoes what a test has written."""
+"""Gives one node its shard's part of the initial data, and later undoes what a test has written."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.data.undo_log import Location, View
-from pyredis_cluster.deployment.seed.content import Seed
-from pyredis_cluster.deployment.seed.renewal import Renewal
-from pyredis_cluster.deployment.seed.stream_times import has_consumers, with_later_times
+from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.renewal import Renewal
+from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, with_later_times
 from pyredis_cluster.keyspace.key_order import KeyOrder
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.server.storage.handover import move_contents
@@ -28,31 +28,31 @@ Write = tuple[int, list[bytes]]
 """The number of a database, and a request for it."""
 
 
-class SeededData:
-    """The keys of `seed` have their full TTL at `now_ms`. Methods that write raise StateError.
+class DataKeeper:
+    """The keys of `data` have their full TTL at `now_ms`. Methods that write raise StateError.
 
     Only a primary writes, so that its replicas and its AOF get the data in the usual way. All nodes follow
     their changes, because a test may write to any of them after a failover.
     """
 
-    def __init__(self, seed: Seed, now_ms: int, limits: EncodingLimits) -> None:
-        self._seed = seed
+    def __init__(self, data: InitialData, now_ms: int, limits: EncodingLimits) -> None:
+        self._data = data
         self._limits = limits
         self._stream_bytes = {
-            location: len(copy.content) for location, copy in seed.keys.items() if has_consumers(copy, limits)
+            location: len(copy.content) for location, copy in data.keys.items() if has_consumers(copy, limits)
         }
         """The size of each stream with consumers."""
-        self._renewal = Renewal(seed, now_ms, self._stream_bytes)
-        self._unwritten = self._writes(seed.keys, now_ms)
+        self._renewal = Renewal(data, now_ms, self._stream_bytes)
+        self._unwritten = self._writes(data.keys, now_ms)
         self._view: View | None = None
         self.also_changed: set[Location] = set()
         """Further keys that the next `restore` of a primary writes."""
 
     @cached_property
     def _ranks(self) -> dict[int, dict[bytes, int]]:
-        """For each database, the place of each key in the order of the seed."""
+        """For each database, the place of each key in the order of the initial data."""
         ranks: dict[int, dict[bytes, int]] = {0: {}}
-        for number, key in self._seed.keys:
+        for number, key in self._data.keys:
             of_database = ranks.setdefault(number, {})
             of_database[key] = len(of_database)
         return ranks
@@ -77,7 +77,7 @@ class SeededData:
         """Begin to note the changes of a server that has got all keys. Some may have expired already."""
         databases = server.state.keyspace.databases
         self.also_changed = {
-            (number, key) for number, key in self._seed.keys if key not in databases[number].values
+            (number, key) for number, key in self._data.keys if key not in databases[number].values
         }
         self._follow(server)
 
@@ -90,8 +90,8 @@ class SeededData:
         return self._view is not None
 
     def take_changes(self) -> set[Location]:
-        """The keys that may differ from the seed. Further changes are not noted until `restore`."""
-        changed = self._view.written() if self._view is not None else set(self._seed.keys)
+        """The keys that may differ from the initial data. Further changes are not noted until `restore`."""
+        changed = self._view.written() if self._view is not None else set(self._data.keys)
         self._view = None
         return changed
 
@@ -107,7 +107,7 @@ class SeededData:
         move_contents(self._view.keyspace, server)
 
     def restore(self, server: Server) -> None:
-        """Return to the seed, on a replica only after it has caught up. O(size of the changed keys)."""
+        """Restore the initial data. A replica must have caught up first. O(size of the changed keys)."""
         if _is_replica(server):
             for number, key in self._strays(server):
                 server.state.keyspace.databases[number].discard(key)
@@ -117,7 +117,7 @@ class SeededData:
         self.remove_traces(server)
 
     def remove_traces(self, server: Server) -> None:
-        """Undo what replies would show of a server's past, although it has the data of the seed."""
+        """Undo what replies would show of a server's past, although it has the data of the initial data."""
         state = server.state
         state.update_time()
         for number, ranks in self._ranks.items():
@@ -132,10 +132,10 @@ class SeededData:
         changed = self.take_changes() | self.also_changed
         self.also_changed = set()
         if not self._restore_definitions(server):
-            changed = set(self._seed.keys)
+            changed = set(self._data.keys)
         now_ms = _now_ms(server)
         _apply(server, self._renewals(now_ms))
-        awaited = _awaited_in(server) & changed & self._seed.keys.keys()
+        awaited = _awaited_in(server) & changed & self._data.keys.keys()
         _apply(server, self._writes(self._in_order(changed - awaited), now_ms))
         _apply(server, self._writes(self._strays(server), now_ms))
         self._follow(server)
@@ -143,7 +143,7 @@ class SeededData:
         _apply(server, self._writes(sorted(awaited), now_ms))
 
     def _in_order(self, locations: set[Location]) -> list[Location]:
-        """Sort keys as in the seed, after those that it lacks. That spares a new index a second pass."""
+        """Sort keys as in the initial data, with unknown keys first. This saves an index a second pass."""
 
         def place(location: Location) -> tuple[int, int, bytes]:
             number, key = location
@@ -153,47 +153,50 @@ class SeededData:
 
     def _restore_definitions(self, server: Server) -> bool:
         """Restore functions, scripts and indexes. Returns False if that has cost all keys."""
-        state, seed = server.state, self._seed
+        state, data = server.state, self._data
         requests = state.modules.clearing_requests()
-        if list(state.function_libraries) != seed.functions:
+        if list(state.function_libraries) != data.functions:
             requests.append([b"FUNCTION", b"FLUSH"])
-            requests += [[b"FUNCTION", b"LOAD", code] for code in seed.functions]
-        requests += [[b"SCRIPT", b"LOAD", source] for source in seed.scripts]
+            requests += [[b"FUNCTION", b"LOAD", code] for code in data.functions]
+        requests += [[b"SCRIPT", b"LOAD", source] for source in data.scripts]
         of_modules = state.modules.restoring_requests()
-        keeps_keys = of_modules in ([], seed.of_modules)
+        keeps_keys = of_modules in ([], data.of_modules)
         if not keeps_keys:
             requests.append([b"FLUSHDB", b"SYNC"])  # It drops all indexes. FLUSHALL would also save.
-        if of_modules != seed.of_modules:
-            requests += seed.of_modules
+        if of_modules != data.of_modules:
+            requests += data.of_modules
         _apply(server, [(0, request) for request in requests])
         return keeps_keys
 
     def _strays(self, server: Server) -> list[Location]:
-        """The keys that the seed lacks. The view misses those that a file or a full sync has brought."""
-        keyspace, seeded = server.state.keyspace, self._seed.keys
-        if keyspace.key_count() <= len(seeded):
+        """Return the keys that are not initial data. The view misses keys from a file or a full sync."""
+        keyspace, initial_keys = server.state.keyspace, self._data.keys
+        if keyspace.key_count() <= len(initial_keys):
             return []
         return [
-            (db.index, key) for db in keyspace.databases for key in db.values if (db.index, key) not in seeded
+            (db.index, key)
+            for db in keyspace.databases
+            for key in db.values
+            if (db.index, key) not in initial_keys
         ]
 
     def _writes(self, locations: Collection[Location], now_ms: int) -> Iterator[Write]:
         for number, key in locations:
-            if (number, key) in self._seed.keys:
-                yield number, self._request((number, key), now_ms - self._seed.time_ms)
+            if (number, key) in self._data.keys:
+                yield number, self._request((number, key), now_ms - self._data.time_ms)
             else:
                 yield number, [b"DEL", key]
 
     def _request(self, location: Location, delay_ms: int) -> list[bytes]:
-        copy = self._seed.keys[location]
+        copy = self._data.keys[location]
         if delay_ms and location in self._stream_bytes:
             copy = with_later_times(copy, delay_ms, self._limits)
         return copy.request(location[1], delay_ms)
 
     def _renewals(self, now_ms: int) -> Iterator[Write]:
-        delay_ms = now_ms - self._seed.time_ms
+        delay_ms = now_ms - self._data.time_ms
         for number, key in self._renewal.take_due(now_ms):
-            copy = self._seed.keys[number, key]
+            copy = self._data.keys[number, key]
             has_inner_times = not isinstance(copy.content, bytes) or (number, key) in self._stream_bytes
             if copy.expires_ms is None or has_inner_times:
                 yield number, self._request((number, key), delay_ms)

@@ -6,9 +6,9 @@ import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
+from pyredis_cluster.deployment.initial_data import advice
+from pyredis_cluster.deployment.initial_data.command_file import LineError
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.deployment.seed import advice
-from pyredis_cluster.deployment.seed.command_file import LineError
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.declarations.command import ADMIN
 from pyredis_cluster.protocol.request import hiredis
@@ -24,7 +24,7 @@ _REFUSED: Final = frozenset(
         *("client|reply", "script|debug", "reset", "migrate", "ft.config", "ft.config|set"),
     }
 )
-"""Like administrative commands, these have an effect that a seed cannot hold."""
+"""Like administrative commands, these have an effect that the initial data cannot hold."""
 
 
 class Replay(LocalClient):
@@ -45,7 +45,7 @@ class Replay(LocalClient):
         if argv[0].lower() in _SKIPPED:
             return
         if name := _refused_name(argv, self._server):
-            self._fail(LineError(number, f"{name} cannot be part of a seed, which holds only data"))
+            self._fail(LineError(number, f"{name} cannot be part of the initial data, which holds only data"))
             return
         self._send(argv)
         if not self._session.out:  # A long script lets the event loop run.

@@ -1,4 +1,4 @@
-"""Reads the files of a seed, apart from any node, so that every topology gets the same data.
+"""Reads the files of the initial data, apart from any node, so that every topology gets the same data.
 
 Each dump and each AOF is loaded by a server of its own, and the results are merged. A file of commands
 runs on the data of all files before it.
@@ -13,16 +13,21 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.seed import advice, formats
-from pyredis_cluster.deployment.seed.backups import Backup, find_backups, is_named_as_aof
-from pyredis_cluster.deployment.seed.choices import LoadChoices
-from pyredis_cluster.deployment.seed.command_file import LineError, as_resp, commands_in, selects_database
-from pyredis_cluster.deployment.seed.content import Seed
-from pyredis_cluster.deployment.seed.files import content_of, modified_ms, refusal, refuse_archive
-from pyredis_cluster.deployment.seed.loader import Loader
-from pyredis_cluster.deployment.seed.merging import Merger
-from pyredis_cluster.deployment.seed.replay import Replay, is_about_data
-from pyredis_cluster.deployment.seed.seeded_data import SeededData
+from pyredis_cluster.deployment.initial_data import advice, formats
+from pyredis_cluster.deployment.initial_data.backups import Backup, find_backups, is_named_as_aof
+from pyredis_cluster.deployment.initial_data.choices import LoadChoices
+from pyredis_cluster.deployment.initial_data.command_file import (
+    LineError,
+    as_resp,
+    commands_in,
+    selects_database,
+)
+from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.files import content_of, modified_ms, refusal, refuse_archive
+from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
+from pyredis_cluster.deployment.initial_data.loader import Loader
+from pyredis_cluster.deployment.initial_data.merging import Merger
+from pyredis_cluster.deployment.initial_data.replay import Replay, is_about_data
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import StateError
@@ -33,7 +38,7 @@ if TYPE_CHECKING:
 _SLICE_COMMANDS: Final = 2000
 
 
-class SeedReader:
+class InitialDataReader:
     """Reads files for nodes with this `config`, at the Unix time `now_ms`. Use it once, in an event loop.
 
     `show_progress` often gets a text that says how far it is.
@@ -63,17 +68,17 @@ class SeedReader:
         self._left_out: Counter[int] = Counter()
         """The number of keys in each database that was not chosen."""
 
-    async def read(self, paths: Sequence[str]) -> tuple[Seed, str]:
-        """Read the files in order. Returns their data, and a summary for the user. Raises SeedError."""
+    async def read(self, paths: Sequence[str]) -> tuple[InitialData, str]:
+        """Read the files in order, and return their data and a summary. Raises InitialDataError."""
         try:
             for number, backup in enumerate(find_backups(paths, self._notes.append)):
                 await self._read_backup(backup, is_first=number == 0)
             self._merge_loaded()
         finally:
             self._close_loader()
-        seed = self._merger.take()
-        self._check_databases(seed, ", ".join(paths))
-        return seed, printable(" ".join(self._summary(seed, ", ".join(paths))))
+        data = self._merger.take()
+        self._check_databases(data, ", ".join(paths))
+        return data, printable(" ".join(self._summary(data, ", ".join(paths))))
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
         if not backup.paths:
@@ -181,13 +186,13 @@ class SeedReader:
         if self._loader is not None and self._takes_commands:
             return self._loader
         loader = self._new_loader(self._now_ms)
-        data = SeededData(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
+        data = DataKeeper(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
         try:
             data.begin_filling(loader.server)
             while data.fill(loader.server):
                 await asyncio.tasks.sleep(0)
         except StateError as error:
-            raise refusal("the seed", str(error)) from None
+            raise refusal("the initial data", str(error)) from None
         self._takes_commands = True
         return loader
 
@@ -200,7 +205,7 @@ class SeedReader:
         """Move the loader's data to the merger. `number` is the chosen database, if it has another there."""
         if self._loader is None:
             return
-        seed = Seed.of(self._loader.server)
+        data = InitialData.of(self._loader.server)
         self._expired_count += self._loader.expired_count
         if any(db.had_field_times and not db.expires_fields for db in self._loader.databases):
             self._notes.append("Hash fields will not expire, because that needs Redis 7.4 or Valkey 9.")
@@ -208,10 +213,10 @@ class SeedReader:
         self._close_loader()
         chosen = self._choices.db if number is None else number
         if chosen is not None:
-            self._left_out.update(db for db, _ in seed.keys if db != chosen)
-            keys = {(0, key): copy for (db, key), copy in seed.keys.items() if db == chosen}
-            seed = replace(seed, keys=keys)
-        self._merger.add(seed, slots)
+            self._left_out.update(db for db, _ in data.keys if db != chosen)
+            keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen}
+            data = replace(data, keys=keys)
+        self._merger.add(data, slots)
 
     def _close_loader(self) -> None:
         if self._loader is not None:
@@ -219,20 +224,20 @@ class SeedReader:
         self._loader = self._slots = None
         self._takes_commands = False
 
-    def _check_databases(self, seed: Seed, names: str) -> None:
-        if self._left_out and not seed.keys:
+    def _check_databases(self, data: InitialData, names: str) -> None:
+        if self._left_out and not data.keys:
             others = advice.describe_databases(self._left_out)
             raise refusal(names, f"database {self._choices.db} has no keys. The data has {others}.")
         is_cluster = self._config.flag("cluster-enabled")
         available = self._config.database_count
         if is_cluster and not self._config.has("cluster-databases"):
             available = 1
-        key_counts = Counter(db for db, _ in seed.keys)
+        key_counts = Counter(db for db, _ in data.keys)
         if max(key_counts, default=0) >= available:
             raise refusal(names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster))
 
-    def _summary(self, seed: Seed, names: str) -> list[str]:
-        lines = [f"Loaded {counted(len(seed.keys), 'key')} from {names}; {self._expired_count} had expired."]
+    def _summary(self, data: InitialData, names: str) -> list[str]:
+        lines = [f"Loaded {counted(len(data.keys), 'key')} from {names}; {self._expired_count} had expired."]
         if self._expired_count and not self._choices.fresh_ttls:
             lines.append(advice.FRESH_TTLS)
         if self._left_out:

@@ -1,4 +1,4 @@
-"""Merges the data of several shards into one seed."""
+"""Merges the data of several shards into one set of initial data."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from pyredis_cluster.deployment.data.undo_log import Copy, Location
-from pyredis_cluster.deployment.seed.content import Seed
+from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -15,7 +15,7 @@ _LIBRARY_NAME: Final = re.compile(rb"\sname=(\S+)", re.IGNORECASE)
 
 
 class Merger:
-    """Collects seeds, whose TTLs then count from `time_ms`. Later data replaces earlier data of that name."""
+    """Merges data sets. TTLs count from `time_ms`, and later data replaces earlier data of the same name."""
 
     def __init__(self, time_ms: int) -> None:
         self._time_ms = time_ms
@@ -28,36 +28,36 @@ class Merger:
         self.conflicts: list[bytes] = []
         """The names of libraries and indexes of which a different definition was dropped."""
 
-    def add(self, seed: Seed, slots: frozenset[int] | None = None) -> None:
+    def add(self, data: InitialData, slots: frozenset[int] | None = None) -> None:
         """Add the data of a shard. If its `slots` are known, only keys in them replace others. O(keys)."""
-        keys = dict(seed.keys)
-        if delay_ms := self._time_ms - seed.time_ms:
+        keys = dict(data.keys)
+        if delay_ms := self._time_ms - data.time_ms:
             keys = {location: _delayed(copy, delay_ms) for location, copy in keys.items()}
         for location in sorted(keys.keys() & self._keys.keys()):
             self.repeated_keys.append(location[1])
             if slots is not None and key_slot(location[1]) not in slots:
                 del keys[location]
         self._keys.update(keys)
-        self._scripts.update(seed.scripts)
-        for code in seed.functions:
+        self._scripts.update(data.scripts)
+        for code in data.functions:
             found = _LIBRARY_NAME.search(code)
             name = found[1] if found else code
             if self._functions.get(name, code) != code:
                 self.conflicts.append(name)
             self._functions[name] = code
-        for subject, requests in _by_subject(seed.of_modules).items():
+        for subject, requests in _by_subject(data.of_modules).items():
             if self._of_modules.get(subject, requests) != requests:
                 self.conflicts.append(subject[-1])
             self._of_modules[subject] = requests
 
-    def take(self) -> Seed:
+    def take(self) -> InitialData:
         """Return the merged data, and begin anew."""
         of_modules = [request for requests in self._of_modules.values() for request in requests]
-        seed = Seed(
+        data = InitialData(
             self._keys, self._time_ms, list(self._functions.values()), sorted(self._scripts), of_modules
         )
         self._keys, self._functions, self._scripts, self._of_modules = {}, {}, set(), {}
-        return seed
+        return data
 
 
 def _delayed(copy: Copy, delay_ms: int) -> Copy:

@@ -1,4 +1,4 @@
-"""Spreads a seed over the shards of a deployment whose nodes have just started."""
+"""Spreads the initial data over the shards of a deployment whose nodes have just started."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.data.clearing import forget_history
+from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
 from pyredis_cluster.deployment.node import (
     LocalNode,
+    data_keeper_of,
     delete_snapshot,
     driver_of,
-    seeded_data_of,
-    set_seeded_data,
+    set_data_keeper,
 )
 from pyredis_cluster.deployment.readiness import Shard
-from pyredis_cluster.deployment.seed.content import Seed
-from pyredis_cluster.deployment.seed.seeded_data import SeededData
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
-from pyredis_cluster.server.errors import SeedError, StateError
+from pyredis_cluster.server.errors import InitialDataError, StateError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.undo_log import Location
@@ -27,7 +27,7 @@ CatchUp = Callable[[], Awaitable[None]]
 """Waits until all replicas have the data of their primaries."""
 
 
-class Seeding:
+class DataDistributor:
     """`show_progress` often gets a text that says how far the first `load` is.
 
     Unless the nodes `may_be_reset`, they do not follow their changes, which would take ever more memory.
@@ -36,44 +36,46 @@ class Seeding:
 
     def __init__(
         self,
-        seed: Seed,
+        data: InitialData,
         show_progress: Callable[[str], None] = lambda text: None,
         *,
         may_be_reset: bool = True,
         keeps_expiry_times: bool = True,
     ) -> None:
-        self._seed = seed
+        self._data = data
         self._show_progress = show_progress
         self.may_be_reset = may_be_reset
-        self._parts: dict[int, Seed] = {}
+        self._parts: dict[int, InitialData] = {}
         """The part of each shard, by the port of its first primary."""
         self._keeps_expiry_times = keeps_expiry_times
         self._is_first = True
         self._written_count = 0
 
     async def load(self, shards: Sequence[Shard], catch_up: CatchUp) -> None:
-        """Give empty nodes the seed. Raises SeedError."""
+        """Give empty nodes the initial data. Raises InitialDataError."""
         if self._is_first:
             self._parts = await self._split(shards)
         try:
             for shard in shards:
                 await self._load_shard(shard, catch_up)
         except StateError as error:
-            raise SeedError(f"Cannot load the seed: {error}") from None
+            raise InitialDataError(f"Cannot load the initial data: {error}") from None
         if self._is_first:
             await _require_links_within_slots(shards)
         self._is_first = False
 
-    async def _split(self, shards: Sequence[Shard]) -> dict[int, Seed]:
+    async def _split(self, shards: Sequence[Shard]) -> dict[int, InitialData]:
         if not shards:
-            raise SeedError("Cannot load a seed into a replica, which gets the data of its primary.")
+            raise InitialDataError(
+                "Cannot load the initial data into a replica, which gets the data of its primary."
+            )
         if len(shards) == 1:
-            return {shards[0].primary.port: self._seed}
+            return {shards[0].primary.port: self._data}
         owners = [0] * SLOT_COUNT
         for shard in shards:
             for slot in await shard.primary.call(_slots_of):
                 owners[slot] = shard.primary.port
-        return self._seed.split(owners)
+        return self._data.split(owners)
 
     async def _load_shard(self, shard: Shard, catch_up: CatchUp) -> None:
         if all([await node.call(_can_take_over) for node in shard.nodes]):
@@ -100,7 +102,7 @@ class Seeding:
     def _count_written(self, count: int) -> None:
         if self._is_first:
             self._written_count += count
-            self._show_progress(f"loading keys ({100 * self._written_count // len(self._seed.keys)} %)")
+            self._show_progress(f"loading keys ({100 * self._written_count // len(self._data.keys)} %)")
 
     async def _take_over(self, shard: Shard, catch_up: CatchUp) -> None:
         """After a reset has restarted the nodes, repair their earlier data instead of writing it all."""
@@ -113,21 +115,22 @@ class Seeding:
             await node.call(_restore)
 
     async def gather_changes(self, shard: Shard) -> None:
-        """Before a primary returns to the seed, tell it which keys have changed on its replicas."""
+        """Before a primary returns to the initial data, tell it which keys have changed on its replicas."""
         for node in shard.replicas:
             await shard.primary.call(_add_changes, await node.call(_take_changes))
 
 
 async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
-    """Raise SeedError for a compaction rule between two slots, which a cluster would ignore."""
+    """Raise InitialDataError for a compaction rule between two slots, which a cluster would ignore."""
     links: set[tuple[bytes, bytes]] = set()
     for shard in shards:
         links |= await shard.primary.call(_links_between_slots)
     for key, other in sorted(links):
         if (other, key) in links:
             names = " and ".join(repr(each.decode(errors="backslashreplace")) for each in (key, other))
-            raise SeedError(
-                f"Cannot load the seed: a compaction rule links {names}, which are in different slots."
+            raise InitialDataError(
+                f"Cannot load the initial data: a compaction rule links {names},"
+                " which are in different slots."
                 " Give both keys the same {hash tag}, or use a standalone server."
             )
 
@@ -145,14 +148,14 @@ def _links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
 
 
 def keep_present_data(node: LocalNode) -> None:
-    """Make the data that a single server has loaded from its own files its seed."""
-    _assign(node, Seed.of(node.server), keeps_expiry_times=True)
+    """Make the data that a single server has loaded from its own files its initial data."""
+    _assign(node, InitialData.of(node.server), keeps_expiry_times=True)
     _finish_filling(node)
     _data_of(node).remove_traces(node.server)
 
 
-def _data_of(node: LocalNode) -> SeededData:
-    data = seeded_data_of(node)
+def _data_of(node: LocalNode) -> DataKeeper:
+    data = data_keeper_of(node)
     assert data is not None
     return data
 
@@ -162,10 +165,10 @@ def _slots_of(node: LocalNode) -> list[int]:
     return [slot for slot, owner in enumerate(state.slots) if owner is state.myself]
 
 
-def _assign(node: LocalNode, part: Seed, keeps_expiry_times: bool) -> None:
+def _assign(node: LocalNode, part: InitialData, keeps_expiry_times: bool) -> None:
     node.server.state.update_time()
     now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
-    set_seeded_data(node, SeededData(part, now_ms, node.server.state.keyspace.limits))
+    set_data_keeper(node, DataKeeper(part, now_ms, node.server.state.keyspace.limits))
 
 
 def _begin_filling(node: LocalNode) -> None:
@@ -183,7 +186,7 @@ def _finish_filling(node: LocalNode) -> None:
 def _can_take_over(node: LocalNode) -> bool:
     if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
         return False
-    data = seeded_data_of(node)
+    data = data_keeper_of(node)
     return data is not None and data.is_following
 
 
@@ -210,4 +213,4 @@ def _finish(node: LocalNode, may_be_reset: bool) -> None:
         _data_of(node).remove_traces(node.server)
         node.server.persistence.changes_are_saved()
     else:
-        set_seeded_data(node, None)
+        set_data_keeper(node, None)

@@ -1,4 +1,4 @@
-"""A server that is never started, and only loads the files of a seed.
+"""A server that is never started, and only loads the files of the initial data.
 
 Dumps and AOFs go through the code that loads them when a server starts, so the result is the same.
 """
@@ -14,16 +14,16 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
+from pyredis_cluster.deployment.initial_data import advice
+from pyredis_cluster.deployment.initial_data.files import ReadOnlyDisk, content_of, refusal
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.deployment.seed import advice
-from pyredis_cluster.deployment.seed.files import ReadOnlyDisk, content_of, refusal
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
 from pyredis_cluster.persistence.aof.manifest import BASE, INCREMENT, AofFile, Manifest
 from pyredis_cluster.persistence.aof.stream import AofFormatError
 from pyredis_cluster.persistence.rdb.errors import RdbError
 from pyredis_cluster.server.aof.directory import AofDirectory
-from pyredis_cluster.server.errors import SeedError, StartError, StateError
+from pyredis_cluster.server.errors import InitialDataError, StartError, StateError
 from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.server import Server
 from pyredis_cluster.server.storage.key_files import decode_keys
@@ -117,7 +117,7 @@ class Loader:
                 client.run("SWAPDB", 0, number)
 
     async def load_dump(self, path: str, content: bytes) -> int:
-        """Load an RDB file, and return the offset after its end. Raises SeedError."""
+        """Load an RDB file, and return the offset after its end. Raises InitialDataError."""
         loading = self.server.loading
 
         def begin(done: Done) -> None:
@@ -133,7 +133,7 @@ class Loader:
         return loading.rdb_bytes
 
     async def load_aof(self, contents: Mapping[str, bytes]) -> list[str]:
-        """Load the files of an AOF, given by path. Returns the errors of its commands. Raises SeedError."""
+        """Load the files of an AOF, and return the errors of its commands. Raises InitialDataError."""
         from pyredis_cluster.server.aof.loading import load_files
 
         first, *others = contents
@@ -158,7 +158,7 @@ class Loader:
         return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
 
     def load_imports(self, path: str) -> None:
-        """Restore the keys in a file of an `ImportLog`, unless the dump covers it. Raises SeedError."""
+        """Restore the keys of an `ImportLog` file, unless the dump has them. Raises InitialDataError."""
         if os.path.basename(path) in self.server.loading.covered_imports:
             return
         try:
@@ -193,10 +193,10 @@ class Loader:
         finally:
             timer.cancel()
 
-    def _rdb_refusal(self, path: str, error: RdbError) -> SeedError:
+    def _rdb_refusal(self, path: str, error: RdbError) -> InitialDataError:
         return refusal(advice.place_of(path, error), advice.explain_rdb_error(error, self.server))
 
-    def _aof_refusal(self, paths: list[str], error: BaseException) -> SeedError:
+    def _aof_refusal(self, paths: list[str], error: BaseException) -> InitialDataError:
         while error.__cause__ is not None:
             error = error.__cause__
         if isinstance(error, RdbError):

@@ -42,16 +42,16 @@ def failure_of(servers):
     ],
 )
 def test_files_of_commands(tmp_path, content):
-    (tmp_path / "seed.rdb").write_bytes(content)
-    with Server(load=tmp_path / "seed.rdb") as server:
+    (tmp_path / "data.rdb").write_bytes(content)
+    with Server(load=tmp_path / "data.rdb") as server:
         assert server.run("GET", "name") == "Zoë B".encode()
         assert server.run("LRANGE", "jobs", 0, -1) == [b"a", b"b\nc"]
 
 
 @pytest.mark.slow
 def test_a_long_script(tmp_path):
-    (tmp_path / "seed").write_text("EVAL \"for n = 1, 20000 do redis.call('INCR', 'n') end\" 0\nINCR n")
-    with Server(load=tmp_path / "seed", config={"busy-reply-threshold": 1}) as server:
+    (tmp_path / "data").write_text("EVAL \"for n = 1, 20000 do redis.call('INCR', 'n') end\" 0\nINCR n")
+    with Server(load=tmp_path / "data", config={"busy-reply-threshold": 1}) as server:
         assert server.run("GET", "n") == b"20001"
 
 
@@ -62,8 +62,8 @@ def test_a_long_script(tmp_path):
         (b'SET a "1', "line 1: unbalanced quotes"),
         (b"MULTI\nSET a x\nINCR a\nEXEC", "line 3: ERR value is not an integer"),
         (b"PING\nMULTI\nSET a 1", "line 2: MULTI has no EXEC"),
-        (b"CONFIG SET maxmemory 1", "line 1: CONFIG SET cannot be part of a seed"),
-        (b"SUBSCRIBE a", "line 1: SUBSCRIBE cannot be part of a seed"),
+        (b"CONFIG SET maxmemory 1", "line 1: CONFIG SET cannot be part of the initial data"),
+        (b"SUBSCRIBE a", "line 1: SUBSCRIBE cannot be part of the initial data"),
         (b"JSON.SET a $ 1", "--modules all"),
         (b"SELECT 1\nSET a 1", "1 key in database 1, but this cluster has 1 database. Choose one with"),
         (b"HEXPIRE a 1 FIELDS 1 f", "--redis-version"),
@@ -85,9 +85,9 @@ def test_a_long_script(tmp_path):
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_bad_file_stops_the_start(tmp_path, content, cause):
-    (tmp_path / "seed").write_bytes(content)
-    text = failure_of(Cluster(load=tmp_path / "seed"))
-    assert text.startswith(f"Cannot load {tmp_path / 'seed'}")
+    (tmp_path / "data").write_bytes(content)
+    text = failure_of(Cluster(load=tmp_path / "data"))
+    assert text.startswith(f"Cannot load {tmp_path / 'data'}")
     assert cause in text
 
 

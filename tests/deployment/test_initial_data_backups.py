@@ -8,7 +8,7 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.server.storage.key_files import DumpedKey, encode_keys
-from tests.deployment.test_seed_files import dump_of, failure_of
+from tests.deployment.test_initial_data_files import dump_of, failure_of
 from tests.support.wire import encode
 
 MANIFEST = b"file a.aof.1.base.rdb seq 1 type b\nfile a.aof.1.incr.aof seq 1 type i\n"

@@ -1,4 +1,4 @@
-"""Measures the start from a dump, and the reset to it: ``python -m benchmarks.seeds``."""
+"""Measures the start from a dump, and the reset to it: ``python -m benchmarks.initial_data``."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support.program import started, wait_until
 from tests.support.servers import Program, RunningServer, our_program, start_server
 
 _JSON_BYTES = 100_000_000
-_SEED_KEYS = 100_000
+_INITIAL_KEYS = 100_000
 _LIMIT_S = 300.0
 _SUITE = """
 import pathlib, time, pytest
@@ -75,7 +75,7 @@ def _real_start_s(real: Program, source: RunningServer) -> float:
 
 
 def _users_and_sessions() -> Iterator[tuple[str, ...]]:
-    for number in range(_SEED_KEYS // 2):
+    for number in range(_INITIAL_KEYS // 2):
         yield "HSET", f"user:{number}", "name", f"user {number}", "plan", "free"
         yield "SET", f"session:{number}", "x" * 100, "EX", str(3600 + number)
 
@@ -98,7 +98,7 @@ def _show(title: str, pairs: list[tuple[float, float]]) -> None:
     "--runs", type=click.IntRange(1), default=3, show_default=True, help="Alternating runs of each."
 )
 def main(runs: int) -> None:
-    """Compare `up --load` with a real cluster's import, and 300 tests with and without a seed."""
+    """Compare `up --load` with a real cluster's import, and 300 tests with and without initial data."""
     put_tools_on_path()
     real = real_named("redis-7.2")
     with tempfile.TemporaryDirectory() as folder, start_server(real) as source:
@@ -112,7 +112,7 @@ def main(runs: int) -> None:
                 (_suite_s(fixture, home, f"-oredis_load={dump}"), _suite_s(fixture, home))
                 for _ in range(runs)
             ]
-            _show(f"300 tests on {fixture}, with {_SEED_KEYS} keys / without", pairs)
+            _show(f"300 tests on {fixture}, with {_INITIAL_KEYS} keys / without", pairs)
 
 
 if __name__ == "__main__":

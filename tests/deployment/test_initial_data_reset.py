@@ -1,4 +1,4 @@
-"""Whatever a test does, the next one starts with the seed, at a cost that follows what it has written."""
+"""Each test starts with the initial data, at a cost that depends on what the previous test wrote."""
 
 import asyncio
 import time
@@ -10,9 +10,9 @@ from benchmarks.growth.cases import CASES, TAG, tagged
 from benchmarks.growth.population import data_lines, values_for
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.data.undo_log import Copy
-from pyredis_cluster.deployment.seed.content import Seed
-from pyredis_cluster.deployment.seed.renewal import Renewal
-from pyredis_cluster.deployment.seed.stream_times import has_consumers, with_later_times
+from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.renewal import Renewal
+from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, with_later_times
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from tests.deployment.test_isolation import SIZE, play
 from tests.support.inloop import peer
@@ -30,12 +30,12 @@ CONFIG = {"enable-debug-command": True}
 
 
 @pytest.fixture
-def seed(tmp_path):
+def data_file(tmp_path):
     """In a cluster, the keys with `{b}` are on the first node."""
     lines = ["RPUSH {b}jobs x y", "SET {b}session 1 EX 100", "SET b 1", 'SCRIPT LOAD "return 1"']
     lines += [f"HSET user:{number} id {number}" for number in range(100)]
-    (tmp_path / "seed.redis").write_text("\n".join(lines))
-    return tmp_path / "seed.redis"
+    (tmp_path / "data.redis").write_text("\n".join(lines))
+    return tmp_path / "data.redis"
 
 
 def nodes_of(servers):
@@ -50,7 +50,7 @@ def without_times(copy, now_ms):
 
 def data_of(servers):
     """For each node, its keys with their values, and its definitions."""
-    seeds = [Seed.of(node.server) for node in nodes_of(servers)]
+    copies = [InitialData.of(node.server) for node in nodes_of(servers)]
     return [
         (
             {at: without_times(copy, each.time_ms) for at, copy in each.keys.items()},
@@ -58,7 +58,7 @@ def data_of(servers):
             each.of_modules,
             each.scripts,
         )
-        for each in seeds
+        for each in copies
     ]
 
 
@@ -96,8 +96,8 @@ async def restart_the_last(servers):
 @EACH_SHAPE
 @pytest.mark.parametrize("has_aof", [False, True])
 @virtual_time(limit_s=600)
-async def test_a_reset_returns_to_the_seed(shape, has_aof, seed):
-    async with shape(load=seed, config={**CONFIG, "appendonly": has_aof}) as servers:
+async def test_a_reset_returns_to_the_initial_data(shape, has_aof, data_file):
+    async with shape(load=data_file, config={**CONFIG, "appendonly": has_aof}) as servers:
         first = data_of(servers)
         assert sum(len(keys) for keys, *_ in first) == 103 * min(len(first), 2)
         for change in (write, flush, reload, lose_the_primary, restart_the_last, write):
@@ -109,8 +109,8 @@ async def test_a_reset_returns_to_the_seed(shape, has_aof, seed):
 
 @pytest.mark.slow
 @virtual_time(limit_s=600)
-async def test_a_replica_has_the_seed_after_a_reset_and_a_restart(seed):
-    async with SentinelGroup(replicas=1, sentinels=0, load=seed) as group:
+async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_file):
+    async with SentinelGroup(replicas=1, sentinels=0, load=data_file) as group:
         first = data_of(group)
         group.primary.kill()
         await group.reset()
@@ -123,9 +123,9 @@ async def test_a_replica_has_the_seed_after_a_reset_and_a_restart(seed):
 @EACH_SHAPE
 @pytest.mark.parametrize("change", [write, lose_the_primary])
 @virtual_time(limit_s=600)
-async def test_a_reset_does_not_write_unchanged_keys(shape, change, seed, monkeypatch):
+async def test_a_reset_does_not_write_unchanged_keys(shape, change, data_file, monkeypatch):
     written, request = [], Copy.request
-    async with shape(load=seed) as servers:
+    async with shape(load=data_file) as servers:
         await change(servers)
         monkeypatch.setattr(
             Copy, "request", lambda copy, key, ms: written.append(key) or request(copy, key, ms)
@@ -137,8 +137,8 @@ async def test_a_reset_does_not_write_unchanged_keys(shape, change, seed, monkey
 @pytest.mark.long
 @virtual_time(limit_s=3600)
 async def test_a_reset_undoes_every_command(tmp_path):
-    (tmp_path / "seed").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
-    async with Server(load=tmp_path / "seed", redis_version="8.10") as server:
+    (tmp_path / "data").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
+    async with Server(load=tmp_path / "data", redis_version="8.10") as server:
         values = values_for(SIZE) | {"dump": server.run("DUMP", f"{TAG}zset").decode("latin-1")}
         first = data_of(server)
         for case in CASES:
@@ -149,8 +149,8 @@ async def test_a_reset_undoes_every_command(tmp_path):
 
 @pytest.mark.slow
 def test_modules_find_the_keys_after_a_restart(tmp_path):
-    (tmp_path / "seed").write_text("TS.CREATE series LABELS a b\nFT.CREATE all SCHEMA a TEXT\nHSET doc a b")
-    with Server(load=tmp_path / "seed", modules="all") as server:
+    (tmp_path / "data").write_text("TS.CREATE series LABELS a b\nFT.CREATE all SCHEMA a TEXT\nHSET doc a b")
+    with Server(load=tmp_path / "data", modules="all") as server:
         server.kill()
         server.reset()
         assert server.run("TS.QUERYINDEX", "a=b") == [b"series"]
@@ -158,9 +158,9 @@ def test_modules_find_the_keys_after_a_restart(tmp_path):
 
 
 @virtual_time(limit_s=600)
-async def test_long_lived_clients(seed):
+async def test_long_lived_clients(data_file):
     async with (
-        Server(load=seed, config={"notify-keyspace-events": "KEA"}) as server,
+        Server(load=data_file, config={"notify-keyspace-events": "KEA"}) as server,
         peer(server.port) as worker,
         peer(server.port) as listener,
     ):
@@ -177,8 +177,8 @@ async def test_long_lived_clients(seed):
 
 @pytest.mark.parametrize("passed_s", [50, 5000, -5000])
 def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, passed_s):
-    (tmp_path / "seed").write_text("SET k 1 EX 100\nHSET h f 1\nHEXPIRE h 100 FIELDS 1 f")
-    with Server(load=tmp_path / "seed", redis_version="7.4") as server:
+    (tmp_path / "data").write_text("SET k 1 EX 100\nHSET h f 1\nHEXPIRE h 100 FIELDS 1 f")
+    with Server(load=tmp_path / "data", redis_version="7.4") as server:
         server.reset()
         later_ns = time.time_ns() + passed_s * 10**9
         monkeypatch.setattr(time, "time_ns", lambda: later_ns)
@@ -188,7 +188,7 @@ def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, pa
 
 def test_many_ttls_are_renewed_less_often_than_a_short_one():
     keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
-    renewal = Renewal(Seed({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {})
+    renewal = Renewal(InitialData({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {})
     assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 
 
@@ -209,14 +209,14 @@ async def test_saving_costs_no_connection(command):
 @pytest.mark.parametrize(
     "options", [("-n1",), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
 )
-def test_the_ini_option_and_the_marker(pytester, seed, options):
-    pytester.makeini(f"[pytest]\nredis_load = {seed}\nasyncio_default_fixture_loop_scope = function")
+def test_the_ini_option_and_the_marker(pytester, data_file, options):
+    pytester.makeini(f"[pytest]\nredis_load = {data_file}\nasyncio_default_fixture_loop_scope = function")
     pytester.makefile(".redis", other="SET b other")
     pytester.makepyfile("""
         import pytest
 
         @pytest.mark.parametrize("_", range(2))
-        def test_seeded(redis_server, _):
+        def test_with_initial_data(redis_server, _):
             assert redis_server.client().get("b") == b"1"
             redis_server.client().delete("b")
 
@@ -230,5 +230,5 @@ def test_the_ini_option_and_the_marker(pytester, seed, options):
     """)
     result = pytester.runpytest_subprocess(*options)
     result.assert_outcomes(passed=4)
-    result.stdout.fnmatch_lines(["Redis: Loaded 103 keys from *seed.redis; 0 had expired."])
+    result.stdout.fnmatch_lines(["Redis: Loaded 103 keys from *data.redis; 0 had expired."])
     result.stdout.no_fnmatch_line("*repeated*")

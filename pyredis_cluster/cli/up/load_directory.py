@@ -33,7 +33,7 @@ def is_new(options: UpOptions) -> bool:
 
 @contextlib.contextmanager
 def loading_into(options: UpOptions) -> Iterator[None]:
-    """A context for the whole life of nodes that load a seed. Raises OSError and UpError."""
+    """A context for the whole life of nodes that load initial data. Raises OSError and UpError."""
     if options.directory is None or not options.load:
         yield
         return

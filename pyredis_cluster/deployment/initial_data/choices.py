@@ -1,4 +1,4 @@
-"""The user's choices about how the files of a seed are read."""
+"""The user's choices about how the files of the initial data are read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""With a seed, a test gets the same replies whatever ran before it.
+"""With initial data, a test gets the same replies whatever ran before it.
 
 The cases of `benchmarks.growth` have every command that reads or writes data.
 """
@@ -13,7 +13,7 @@ from benchmarks.growth.cases import CASES, Case, tagged
 from benchmarks.growth.population import data_lines, values_for
 from pyredis_cluster import Cluster, Server, virtual_time
 from pyredis_cluster.execution.declarations.command import READONLY
-from pyredis_cluster.server.errors import SeedError
+from pyredis_cluster.server.errors import InitialDataError
 from tests.deployment.test_isolation import SIZE
 from tests.support.inloop import peer
 from tests.support.wire import encode
@@ -55,11 +55,11 @@ SHAPES = (pytest.param(Server, id="server"), pytest.param(partial(Cluster, prima
 
 
 @pytest.fixture
-def seed(tmp_path):
+def data_file(tmp_path):
     requests = [tagged(line).split() for line in (*data_lines(SIZE), *MORE_DATA)]
     requests.append(["FUNCTION", "LOAD", f"#!lua name=counter\n{COUNTER}"])
-    (tmp_path / "seed").write_bytes(b"".join(map(encode, requests)))
-    return tmp_path / "seed"
+    (tmp_path / "data").write_bytes(b"".join(map(encode, requests)))
+    return tmp_path / "data"
 
 
 def requests_of(case):
@@ -127,9 +127,9 @@ async def crash(node):
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 @virtual_time(limit_s=3600)
-async def test_each_command_replies_as_in_the_first_test(shape, seed):
+async def test_each_command_replies_as_in_the_first_test(shape, data_file):
     different = {}
-    async with shape(load=seed, redis_version="8.10", seed=1) as servers:
+    async with shape(load=data_file, redis_version="8.10", seed=1) as servers:
         node = getattr(servers, "nodes", [servers])[0]
         await servers.reset()
         first = await picture(node)
@@ -146,9 +146,9 @@ async def test_each_command_replies_as_in_the_first_test(shape, seed):
 @virtual_time
 async def test_a_document_that_was_rewound_is_found_in_its_place(tmp_path):
     lines = [f"HSET doc:{number} text shoe\nEXPIRE doc:{number} {100 + number}" for number in range(500)]
-    (tmp_path / "seed").write_text("\n".join(["FT.CREATE index SCHEMA text TEXT", *lines]))
+    (tmp_path / "data").write_text("\n".join(["FT.CREATE index SCHEMA text TEXT", *lines]))
     question = ("FT.AGGREGATE", "index", "*", "LOAD", 1, "__key", "LIMIT", 0, 2)
-    async with Server(load=tmp_path / "seed", redis_version="8.0") as server:
+    async with Server(load=tmp_path / "data", redis_version="8.0") as server:
         first = server.run(*question)
         server.run("PEXPIRE", "doc:0", 10)
         await server.reset()
@@ -162,7 +162,7 @@ def test_a_cluster_refuses_a_compaction_rule_between_slots(tmp_path):
     (tmp_path / "apart").write_text(lines.format("raw", "mean"))
     (tmp_path / "together").write_text(lines.format("{b}raw", "{b}mean"))
     (tmp_path / "ended").write_text(lines.format("raw", "mean") + "SET mean 1")
-    with pytest.raises(SeedError, match="links 'mean' and 'raw', which are in different slots"):
+    with pytest.raises(InitialDataError, match="links 'mean' and 'raw', which are in different slots"):
         Cluster(load=tmp_path / "apart", modules="all").__enter__()
     with Cluster(load=[tmp_path / "together", tmp_path / "ended"], modules="all") as cluster:
         assert b"{b}mean" in repr(cluster.nodes[0].run("TS.INFO", "{b}raw")).encode()

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from pyredis_cluster.printable import printable
-from pyredis_cluster.server.errors import SeedError
+from pyredis_cluster.server.errors import InitialDataError
 
 _GZIP: Final = b"\x1f\x8b"
 _OTHER_ARCHIVES: Final = {
@@ -28,13 +28,13 @@ _OTHER_ARCHIVES: Final = {
 """The offset and the magic bytes of each format."""
 
 
-def refusal(place: str, cause: str) -> SeedError:
+def refusal(place: str, cause: str) -> InitialDataError:
     """The error for a file, or a place in a file, that cannot be loaded."""
-    return SeedError(printable(f"Cannot load {place}: {cause}"))
+    return InitialDataError(printable(f"Cannot load {place}: {cause}"))
 
 
 def content_of(path: str) -> bytes:
-    """Read a file, or standard input for `-`, and undo gzip. Raises SeedError."""
+    """Read a file, or standard input for `-`, and undo gzip. Raises InitialDataError."""
     try:
         content = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
     except OSError as error:
@@ -48,7 +48,7 @@ def content_of(path: str) -> bytes:
 
 
 def refuse_archive(path: str, content: bytes) -> None:
-    """Raise SeedError if `content` is in a format that the user must unpack."""
+    """Raise InitialDataError if `content` is in a format that the user must unpack."""
     for name, (offset, magic) in _OTHER_ARCHIVES.items():
         if content.startswith(magic, offset):
             raise refusal(path, f"this is a {name} file. Unpack it first.")

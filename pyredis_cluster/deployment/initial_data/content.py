@@ -1,4 +1,4 @@
-"""The data of a seed, apart from any server."""
+"""The data of the initial data, apart from any server."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Seed:
+class InitialData:
     """Keys, and the definitions that belong to all shards. The keys' TTLs count from `time_ms`."""
 
     keys: Mapping[Location, Copy]
@@ -26,7 +26,7 @@ class Seed:
     """The requests that create the state of modules apart from the keys, such as indexes."""
 
     @classmethod
-    def of(cls, server: Server) -> Seed:
+    def of(cls, server: Server) -> InitialData:
         """Copy the data of a server. O(data)."""
         state = server.state
         state.update_time()
@@ -43,7 +43,7 @@ class Seed:
             state.modules.restoring_requests(),
         )
 
-    def split(self, owners: Sequence[int]) -> dict[int, Seed]:
+    def split(self, owners: Sequence[int]) -> dict[int, InitialData]:
         """The part of each shard, given the port of each slot's owner. O(keys)."""
         parts: dict[int, dict[Location, Copy]] = {port: {} for port in owners}
         for location, copy in self.keys.items():

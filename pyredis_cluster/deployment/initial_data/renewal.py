@@ -1,6 +1,6 @@
-"""Decides at which resets the keys of a seed get their full TTL and their first idle times back.
+"""Decides at which resets the keys of the initial data get their full TTL and their first idle times back.
 
-Renewing all of them each time would make a reset as slow as the seed is large. So a TTL may run down a
+Renewing all keys each time would make the reset of a large data set slow. So a TTL may run down a
 little: by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth.
 Likewise, the consumers of streams may become a little more idle, depending on the size of these streams.
 """
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from pyredis_cluster.deployment.data.undo_log import Copy, Location
-from pyredis_cluster.deployment.seed.content import Seed
+from pyredis_cluster.deployment.initial_data.content import InitialData
 
 _DRIFT_MS_PER_KEY: Final = 1.0
 """Renewing a key takes about a hundredth of this on each node."""
@@ -30,19 +30,19 @@ class _Group:
 
 
 class Renewal:
-    """The schedule for the keys of `seed`, which have their full TTL at `now_ms`.
+    """The schedule for the keys of `data`, which have their full TTL at `now_ms`.
 
     `stream_bytes` has the size of each stream with consumers.
     """
 
-    def __init__(self, seed: Seed, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:
-        timed = {location: copy for location, copy in seed.keys.items() if copy.is_timed}
+    def __init__(self, data: InitialData, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:
+        timed = {location: copy for location, copy in data.keys.items() if copy.is_timed}
         by_magnitude: dict[int, _Group] = {}
         for location, copy in timed.items():
             expires_ms = _first_expiry_ms(copy)
             if expires_ms is None:
                 continue
-            magnitude = (expires_ms - seed.time_ms).bit_length()
+            magnitude = (expires_ms - data.time_ms).bit_length()
             if magnitude not in by_magnitude:
                 shortest_ttl_ms = 2 ** (magnitude - 1)
                 drift_ms = min(_DRIFT_MS_PER_KEY * len(timed), _MOST_DRIFT * shortest_ttl_ms)
