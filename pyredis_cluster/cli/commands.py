@@ -157,12 +157,15 @@ def _parent_pid(*, detach: bool) -> int:
     return os.getppid()
 
 
+_name_option = click.option("--name", metavar="NAME", help="The same as the argument NAME.")
+_directory_option = click.option(
+    "--dir", "directory", metavar="DIR", help="Choose the cluster that was started with this --dir."
+)
+
+
 def _choice_options(function: Callable[..., int]) -> Callable[..., int]:
     """Add the ways to choose a detached cluster to a command. `_choice` reads them."""
-    function = click.option(
-        "--dir", "directory", metavar="DIR", help="Choose the cluster that was started with this --dir."
-    )(function)
-    function = click.option("--name", metavar="NAME", help="The same as the argument NAME.")(function)
+    function = _name_option(_directory_option(function))
     return click.argument("argument", required=False, metavar="[NAME]")(function)
 
 
@@ -266,6 +269,8 @@ def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, 
 
 @program.command()
 @click.argument("address", nargs=-1, metavar="[HOST:PORT | URL | NAME]", callback=_take_address)
+@_name_option
+@_directory_option
 @click.option("--watch", is_flag=True, help="Keep refreshing until you press q or Ctrl-C.")
 @click.option("--web", is_flag=True, help="Show the cluster on a read-only web page.")
 @click.option(
@@ -288,6 +293,8 @@ def _take_address(context: click.Context, _: click.Parameter, words: tuple[str, 
 @tls_options
 def status(
     address: tuple[str, ...],
+    name: str | None,
+    directory: str | None,
     watch: bool,
     web: bool,
     interval: float,
@@ -301,20 +308,26 @@ def status(
 
     Pass the address or redis:// URL of any node or sentinel, or the name of a detached cluster. By default,
     `status` checks the cluster that you started from this directory with `up --detach`. If there is none, it
-    connects to 127.0.0.1:7000. The exit code is 1 if there are problems.
+    connects to 127.0.0.1:7000. The exit code is 1 if there are problems, or if the cluster is not running.
     """
     from pyredis_cluster.admin.errors import UsageError
     from pyredis_cluster.admin.link import Credentials
-    from pyredis_cluster.cli.node_lookup import find_node
+    from pyredis_cluster.cli.node_lookup import find_detached_node, find_node
     from pyredis_cluster.cli.status import show, show_page
     from pyredis_cluster.cli.status import watch as watch_status
 
     if watch and web:
         raise click.UsageError("--watch cannot be used with --web.")
+    choice = None
+    if name is not None or directory is not None:
+        choice = _choice(address[0] if address else None, name, directory)
+    given = Credentials(user, ask_password() if askpass else password, tls)
     try:
-        asked, credentials = find_node(
-            address, Credentials(user, ask_password() if askpass else password, tls)
-        )
+        asked, credentials = find_detached_node(choice, given) if choice else find_node(address, given)
+    except UpError as error:
+        if is_json:
+            click.echo(json.dumps({"ok": False, "error": str(error)}))
+        raise
     except UsageError as error:
         raise click.UsageError(str(error).removeprefix("[ERR] ")) from None
     if web:

@@ -73,13 +73,61 @@ def test_a_named_server_keeps_its_data(call: Call) -> None:
     url = json.loads(call(*options, "--standalone").stdout)["url"]
     with redis.from_url(url) as client:
         client.set("key", "value")
-    assert "These are:\n  cache: 127.0.0.1:" in call("down").stderr
+    assert "These are running:\n  cache: 127.0.0.1:" in call("down").stderr
     assert call("status", "cache", directory="other").returncode == 0
     assert call("down", "cache", directory="other").returncode == 0
     assert json.loads(call(*options).stdout)["url"] == url
     with redis.from_url(url) as client:
         assert client.get("key") == b"value"
     assert call("down", "cache").returncode == 0
+
+
+def test_status_finds_a_cluster_by_name_or_directory_until_it_is_stopped(call: Call) -> None:
+    assert call(*DETACH, "--replicas", "0", "--name", "cache", "--dir", "kept").returncode == 0
+    assert call("status", "--name", "cache").returncode == 0
+    assert call("status", "--dir", "kept").returncode == 0
+    assert call("down", "cache").returncode == 0
+    stopped = call("status", "cache")
+    assert (stopped.returncode, stopped.stderr) == (1, "No cluster named cache is running.\n")
+    stopped = call("status", "--dir", "kept", "--json")
+    assert stopped.returncode == 1
+    assert json.loads(stopped.stdout) == {"ok": False, "error": "No cluster with --dir kept is running."}
+
+
+def test_logs_and_down_without_a_name_say_how_to_choose_a_named_cluster(call: Call) -> None:
+    assert call(*DETACH, "--standalone", "--name", "cache").returncode == 0
+    for subcommand, exit_code in (("logs", 1), ("down", 0)):
+        done = call(subcommand)
+        headline, cluster, advice = done.stderr.splitlines()
+        assert done.returncode == exit_code
+        assert headline.startswith("No cluster without a name is running")
+        assert cluster.startswith("  cache: 127.0.0.1:")
+        assert advice == "Choose one with --name NAME."
+    assert call("down", "cache").returncode == 0
+
+
+def test_logs_follow_says_at_once_that_the_log_is_empty(call: Call) -> None:
+    assert call(*DETACH, "--standalone", "--name", "cache").returncode == 0
+    Home.of("cache").log.write_bytes(b"")
+    argv = [*our_program().argv, "logs", "-f", "cache"]
+    with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as logs, ThreadPoolExecutor() as pool:
+        try:
+            first_line = pool.submit(logs.stderr.readline).result(LIMIT_S)
+        finally:
+            call("down", "cache")
+        assert first_line.startswith("Nothing has been logged yet.")
+        assert logs.stderr.read() == "The cluster named cache has ended.\n"
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows reports a closed pipe differently")
+def test_up_and_down_print_no_error_if_the_reader_of_their_output_has_left(call: Call) -> None:
+    reading_end, writing_end = os.pipe()
+    os.close(reading_end)
+    with open(writing_end, "wb") as pipe:
+        for words, count in (([*DETACH, "--standalone"], 1), (["down"], 0)):
+            argv = [*our_program().argv, *words, "--name", "cache"]
+            done = subprocess.run(argv, stdout=pipe, stderr=subprocess.PIPE, timeout=4 * LIMIT_S)
+            assert (done.stderr, len(all_detached())) == (b"", count)
 
 
 def test_status_finds_certificates_and_a_node_that_still_runs(call: Call) -> None:
@@ -257,6 +305,7 @@ def test_a_failed_start_says_why(call: Call) -> None:
         (["up", "--name", "a"], 2, "--name needs --detach"),
         (["down", "../a"], 1, "is not a valid cluster name"),
         (["status", "http://127.0.0.1:1"], 2, "A URL is redis://"),
+        (["status", "a", "--name", "b"], 2, "Give only one of NAME, --name and --dir"),
         (["stauts"], 1, "Did you mean `pyredis-cluster status`?"),
         (["stop"], 1, "Did you mean `pyredis-cluster down`?"),
     ],

@@ -13,6 +13,10 @@ from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.printable import printable
 
+_NOTHING_LOGGED = (
+    "Nothing has been logged yet. With `up --loglevel notice`, the nodes log more than warnings."
+)
+
 
 def show_logs(choice: Choice, *, follow: bool) -> None:
     """Print the logs so far, and with `follow` all further lines until the cluster ends. Raises UpError."""
@@ -22,6 +26,7 @@ def show_logs(choice: Choice, *, follow: bool) -> None:
             raise UpError(not_running(choice))
     directory = None
     logs = _Logs()
+    is_first_pass = True
     while True:
         with explaining():
             is_running = home.is_occupied()  # Asked first, so that the last lines are not missed.
@@ -31,15 +36,14 @@ def show_logs(choice: Choice, *, follow: bool) -> None:
             for path in sorted(directory.glob(f"*/{LOG_FILE}")):
                 logs.print_new_lines(path, f"{path.parent.name} ")
         logs.print_new_lines(home.log)
+        if is_running and logs.is_empty and is_first_pass:
+            complain(_NOTHING_LOGGED)
         if not (follow and is_running):
             break
+        is_first_pass = False
         time.sleep(2 * POLL_S)
     if not is_running:
         complain(f"The cluster {choice} has ended.")
-    elif logs.is_empty:
-        complain(
-            "Nothing has been logged yet. With `up --loglevel notice`, the nodes log more than warnings."
-        )
 
 
 class _Logs:

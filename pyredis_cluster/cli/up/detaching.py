@@ -31,6 +31,8 @@ def explaining() -> Iterator[None]:
     """Turn an OSError into an UpError that says how to choose another place for the files."""
     try:
         yield
+    except BrokenPipeError:  # The reader of the output, such as `head`, has left. `main` exits quietly.
+        raise
     except OSError as error:
         if error.filename is None:
             raise UpError(str(error)) from None
@@ -65,7 +67,8 @@ def detach(words: Sequence[str], options: str, name: str, *, as_json: bool, file
             complain(f"{_sentence(cluster)} is already running.")
             if "load" in cluster.told:
                 complain("Its data was not loaded again.")
-    print(cluster.json_line if as_json else cluster.table, flush=True)
+    text = cluster.json_line if as_json else cluster.table
+    sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.told.get("ready", True) else NOT_READY
 
 
@@ -150,8 +153,14 @@ def down(choice: Choice) -> int:
 
 def not_running(choice: Choice) -> str:
     """The message that the chosen cluster does not run, with a list of those that do. Raises OSError."""
-    others = [f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in all_detached()]
-    return "\n".join([f"No cluster {choice} is running." + (" These are:" if others else ""), *others])
+    others = all_detached()
+    if not others:
+        return f"No cluster {choice} is running."
+    lines = [f"  {each.name or each.started_in}: {each.told['startup_nodes'][0]}" for each in others]
+    if choice.name or choice.directory or not any(each.name for each in others):
+        return "\n".join([f"No cluster {choice} is running. These are:", *lines])
+    headline = "No cluster without a name is running for this directory. These are running:"
+    return "\n".join([headline, *lines, "Choose one with --name NAME."])
 
 
 def down_command(name: str, directory: str = "") -> str:

@@ -104,7 +104,7 @@ class Home:
         if not name:
             directory = os.path.normcase(os.path.realpath(os.getcwd()))
             return cls(_root() / f"of-{hashlib.sha256(os.fsencode(directory)).hexdigest()[:16]}")
-        if not _NAME.fullmatch(name):
+        if not is_valid_name(name):
             raise UpError(
                 f"{name!r} is not a valid cluster name: use up to 64 letters, digits, `.`, `_` and `-`."
             )
@@ -226,6 +226,11 @@ class Home:
             return Detached(**json.loads(self._ready.read_bytes()))
         except (FileNotFoundError, ValueError, TypeError):
             return None
+
+
+def is_valid_name(name: str) -> bool:
+    """Whether a detached cluster can have this name."""
+    return _NAME.fullmatch(name) is not None
 
 
 def all_detached() -> list[Detached]:

@@ -175,8 +175,9 @@ def test_errors_have_one_code(capsys: pytest.CaptureFixture[str]) -> None:
         assert f"{host}:{port}: WRONGTYPE Operation against" in capsys.readouterr().out
 
 
-def test_no_address(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run_subcommand(["status", "nonsense"]) == 2
+@pytest.mark.parametrize("word", ["127.0.0.1", "localhost", "7000", "no/name"])
+def test_status_rejects_an_incomplete_address(capsys: pytest.CaptureFixture[str], word: str) -> None:
+    assert run_subcommand(["status", word]) == 2
     assert "you need to pass either a valid address" in capsys.readouterr().err
 
 
