@@ -418,7 +418,7 @@ MOVED: dict[str, str] = {
     "testing.open_clients": "testing.clients.open_clients",
     "testing.pool": "testing.fixtures.pool",
     "testing.ports": "deployment.ports",
-    "testing.remote": "testing.handles.remote",
+    "testing.remote": "testing.handles.remote RemoteHosted=RemoteServerGroup",
     "testing.remote_clock": "testing.handles.remote_clock testing.handles.blocking testing.handles.awaitable",
     "testing.remote_sentinels": "testing.handles.remote_sentinels",
     "testing.report": "testing.fixtures.report",

@@ -1,6 +1,6 @@
 """Handles for asynchronous tests. The event loop of the test runs on while a method waits.
 
-After a change, `python -m tests.support.blocking_handles` writes `blocking.py` from this file.
+After a change, run `python -m tests.support.handles`, which also generates `blocking.py` from this file.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.loop_thread import LoopThread
     from pyredis_cluster.testing.servers.cluster import Cluster
     from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
+    from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 
 
 class AwaitableClock(RemoteClock):
@@ -34,6 +35,8 @@ class AwaitableClock(RemoteClock):
 
     The test itself and its clients keep the real time.
     """
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
@@ -63,6 +66,17 @@ class AwaitableNode(RemoteNode):
         """The clock of this server and of all servers that were started with it. A test can move it."""
         return AwaitableClock(self._node.clock, self._thread)
 
+    def client(self, **options: Any) -> Redis:
+        """Return an asynchronous redis-py client of this server.
+
+        Accepts the options of `redis.asyncio.Redis`. The server's password is set already.
+        """
+        import pyredis_cluster.testing.clients.awaitable as clients
+
+        return clients.create_node_client(self._node, options)
+
+    # `python -m tests.support.handles` generates the rest of this class.
+
     async def start(self) -> None:
         """Start the server with the files on its disk, and wait until it accepts clients.
 
@@ -85,18 +99,11 @@ class AwaitableNode(RemoteNode):
         """
         return await self._thread.wait(self._node.replace(pause_s=pause_s, grace_s=grace_s))
 
-    def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client of this server.
-
-        Takes the options of `redis.asyncio.Redis`. The server's password is set already.
-        """
-        import pyredis_cluster.testing.clients.awaitable as clients
-
-        return clients.of_node(self._node, options)
-
 
 class AwaitableServer(RemoteServer, AwaitableNode):
     """The handle of a `Server`, which the fixture `async_redis_server` gives."""
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     async def reset(self) -> None:
         """Return to the state after the start: a primary with its original data and configuration."""
@@ -113,14 +120,6 @@ class AwaitableSlotMigration(RemoteSlotMigration[AwaitableClusterNode]):
     The steps are those of `redis-cli --cluster reshard`. A test may stop after any of them.
     """
 
-    async def move_keys(self, part: float = 1.0) -> list[bytes]:
-        """Move keys of the slot from the source to the target, in the order of their names.
-
-        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
-        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
-        """
-        return await self._thread.wait(self._migration.move_keys(part))
-
     async def finish(self) -> None:
         """Move the remaining keys, and make the target the owner of the slot.
 
@@ -128,6 +127,16 @@ class AwaitableSlotMigration(RemoteSlotMigration[AwaitableClusterNode]):
         the errors of `move_keys`.
         """
         await self._thread.wait(self._migration.finish())
+
+    # `python -m tests.support.handles` generates the rest of this class.
+
+    async def move_keys(self, part: float = 1.0) -> list[bytes]:
+        """Move keys of the slot from the source to the target, in the order of their names.
+
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
+        """
+        return await self._thread.wait(self._migration.move_keys(part))
 
 
 class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
@@ -149,16 +158,22 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         """All nodes, or the endpoint, in the form that the asynchronous `RedisCluster` of redis-py takes."""
         import pyredis_cluster.testing.clients.awaitable as clients
 
-        return clients.startup_nodes(self._cluster)
+        return clients.startup_nodes(self._group)
 
     def client(self, **options: Any) -> RedisCluster:
-        """An asynchronous redis-py client of the cluster.
+        """Return an asynchronous redis-py client of the cluster.
 
-        Takes the options of `redis.asyncio.RedisCluster`. The password is set already.
+        Accepts the options of `redis.asyncio.RedisCluster`. The password is set already.
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
-        return clients.of_cluster(self._cluster, options)
+        return clients.create_cluster_client(self._group, options)
+
+    def _wrap_migration(self, migration: SlotMigration) -> AwaitableSlotMigration:
+        source, target = self._wrap(migration.source), self._wrap(migration.target)
+        return AwaitableSlotMigration(migration, self._thread, source, target)
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     async def add_node(self, *, replica_of: AwaitableClusterNode | None = None) -> AwaitableClusterNode:
         """Start another node and introduce it to all others. Returns the node.
@@ -167,15 +182,16 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
         `replica_of` is not a primary.
         """
-        primary = self._node_of(replica_of) if replica_of is not None else None
-        return self._handle(await self._thread.wait(self._cluster.add_node(replica_of=primary)))
+        unwrapped_replica_of = None if replica_of is None else self._unwrap(replica_of)
+        return self._wrap(await self._thread.wait(self._group.add_node(replica_of=unwrapped_replica_of)))
 
     async def remove_node(self, node: AwaitableClusterNode) -> None:
         """Kill a replica or a primary without slots, and let all running nodes forget it.
 
         Raises ValueError for a primary that still has slots or replicas.
         """
-        await self._thread.wait(self._cluster.remove_node(self._node_of(node)))
+        unwrapped_node = self._unwrap(node)
+        await self._thread.wait(self._group.remove_node(unwrapped_node))
 
     async def replace_node(
         self, node: AwaitableClusterNode, *, pause_s: float = 0, grace_s: int = 5
@@ -187,8 +203,12 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
         if the node is down, and TimeoutError.
         """
-        work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
-        return self._handle(await self._thread.wait(work))
+        unwrapped_node = self._unwrap(node)
+        return self._wrap(
+            await self._thread.wait(
+                self._group.replace_node(unwrapped_node, pause_s=pause_s, grace_s=grace_s)
+            )
+        )
 
     async def move_slots(
         self, slots: Iterable[int], to: AwaitableClusterNode, *, atomic: bool = False
@@ -202,7 +222,8 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        await self._thread.wait(self._cluster.move_slots(slots, self._node_of(to), atomic=atomic))
+        unwrapped_to = self._unwrap(to)
+        await self._thread.wait(self._group.move_slots(slots, unwrapped_to, atomic=atomic))
 
     async def half_migrate(
         self,
@@ -226,12 +247,9 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
         keys cannot be moved.
         """
-        target = self._node_of(to) if to is not None else None
-        migration = await self._thread.wait(
-            self._cluster.half_migrate(slot, target, moved=moved, atomic=atomic)
-        )
-        return AwaitableSlotMigration(
-            migration, self._thread, self._handle(migration.source), self._handle(migration.target)
+        unwrapped_to = None if to is None else self._unwrap(to)
+        return self._wrap_migration(
+            await self._thread.wait(self._group.half_migrate(slot, unwrapped_to, moved=moved, atomic=atomic))
         )
 
     async def fail_over(
@@ -243,8 +261,8 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
         `limit_s` seconds.
         """
-        work = self._cluster.fail_over(self._node_of(replica), force=force, limit_s=limit_s)
-        await self._thread.wait(work)
+        unwrapped_replica = self._unwrap(replica)
+        await self._thread.wait(self._group.fail_over(unwrapped_replica, force=force, limit_s=limit_s))
 
     async def restore(self, snapshot: ClusterSnapshot) -> None:
         """Return to the data, roles and slots of a snapshot, without faults and with replicas in sync.
@@ -254,7 +272,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         nodes. The configuration and the servers' time are not changed. Raises ValueError for a snapshot with
         another number of nodes, and TimeoutError if the nodes are not in sync in time.
         """
-        await self._thread.wait(self._cluster.restore(snapshot))
+        await self._thread.wait(self._group.restore(snapshot))
 
     async def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles, slots and data, without faults.
@@ -262,7 +280,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
         """
-        await self._thread.wait(self._cluster.reset())
+        await self._thread.wait(self._group.reset())
 
     async def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
@@ -270,7 +288,7 @@ class AwaitableCluster(RemoteCluster[AwaitableClusterNode]):
         Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
         `limit_s` seconds.
         """
-        await self._thread.wait(self._cluster.wait_ready(limit_s))
+        await self._thread.wait(self._group.wait_ready(limit_s))
 
 
 class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
@@ -288,22 +306,24 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
         return self.nodes[0].clock
 
     def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
+        """Return an asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
 
-        Takes the options of `redis.asyncio.Redis`. The passwords are set already.
+        Accepts the options of `redis.asyncio.Redis`. The passwords are set already.
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
-        return clients.of_primary(self._group, options)
+        return clients.create_primary_client(self._group, options)
 
     def sentinel_client(self, **options: Any) -> Sentinel:
-        """An asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
+        """Return an asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
 
-        Takes the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
+        Accepts the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
         """
         import pyredis_cluster.testing.clients.awaitable as clients
 
-        return clients.of_sentinels(self._group, options)
+        return clients.create_sentinel_client(self._group, options)
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     async def fail_over(self, limit_s: float = 60.0) -> None:
         """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
@@ -318,14 +338,15 @@ class AwaitableSentinelGroup(RemoteSentinelGroup[AwaitableNode]):
 
         Raises LookupError if no primary runs, and StartError.
         """
-        return self._handle(await self._thread.wait(self._group.add_node()))
+        return self._wrap(await self._thread.wait(self._group.add_node()))
 
     async def remove_node(self, node: AwaitableNode) -> None:
         """Kill a replica or a sentinel, and let the sentinels forget it.
 
         Raises ValueError for the primary.
         """
-        await self._thread.wait(self._group.remove_node(self._node_of(node)))
+        unwrapped_node = self._unwrap(node)
+        await self._thread.wait(self._group.remove_node(unwrapped_node))
 
     async def restore(self, snapshot: Data) -> None:
         """Replace the data of the primary with that of a snapshot, and wait until the replicas have it.

@@ -1,6 +1,6 @@
 """Handles for tests without an event loop: each method returns when it is done.
 
-Do not edit: `python -m tests.support.blocking_handles` writes this file from `awaitable.py`.
+Do not edit: `python -m tests.support.handles` generates this file from `awaitable.py`.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.loop_thread import LoopThread
     from pyredis_cluster.testing.servers.cluster import Cluster
     from pyredis_cluster.testing.servers.sentinel_group import SentinelGroup
+    from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 
 
 class BlockingClock(RemoteClock):
@@ -63,6 +64,15 @@ class BlockingNode(RemoteNode):
         """The clock of this server and of all servers that were started with it. A test can move it."""
         return BlockingClock(self._node.clock, self._thread)
 
+    def client(self, **options: Any) -> Redis:
+        """Return a redis-py client of this server.
+
+        Accepts the options of `redis.Redis`. The server's password is set already.
+        """
+        import pyredis_cluster.testing.clients.blocking as clients
+
+        return clients.create_node_client(self._node, options)
+
     def start(self) -> None:
         """Start the server with the files on its disk, and wait until it accepts clients.
 
@@ -85,15 +95,6 @@ class BlockingNode(RemoteNode):
         """
         return self._thread.run(self._node.replace(pause_s=pause_s, grace_s=grace_s))
 
-    def client(self, **options: Any) -> Redis:
-        """A redis-py client of this server.
-
-        Takes the options of `redis.Redis`. The server's password is set already.
-        """
-        import pyredis_cluster.testing.clients.blocking as clients
-
-        return clients.of_node(self._node, options)
-
 
 class BlockingServer(RemoteServer, BlockingNode):
     """The handle of a `Server`, which the fixture `redis_server` gives."""
@@ -113,14 +114,6 @@ class BlockingSlotMigration(RemoteSlotMigration[BlockingClusterNode]):
     The steps are those of `redis-cli --cluster reshard`. A test may stop after any of them.
     """
 
-    def move_keys(self, part: float = 1.0) -> list[bytes]:
-        """Move keys of the slot from the source to the target, in the order of their names.
-
-        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
-        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
-        """
-        return self._thread.run(self._migration.move_keys(part))
-
     def finish(self) -> None:
         """Move the remaining keys, and make the target the owner of the slot.
 
@@ -128,6 +121,14 @@ class BlockingSlotMigration(RemoteSlotMigration[BlockingClusterNode]):
         the errors of `move_keys`.
         """
         self._thread.run(self._migration.finish())
+
+    def move_keys(self, part: float = 1.0) -> list[bytes]:
+        """Move keys of the slot from the source to the target, in the order of their names.
+
+        `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
+        the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
+        """
+        return self._thread.run(self._migration.move_keys(part))
 
 
 class BlockingCluster(RemoteCluster[BlockingClusterNode]):
@@ -149,16 +150,20 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         """All nodes, or the endpoint, in the form that the `RedisCluster` of redis-py takes."""
         import pyredis_cluster.testing.clients.blocking as clients
 
-        return clients.startup_nodes(self._cluster)
+        return clients.startup_nodes(self._group)
 
     def client(self, **options: Any) -> RedisCluster:
-        """A redis-py client of the cluster.
+        """Return a redis-py client of the cluster.
 
-        Takes the options of `redis.RedisCluster`. The password is set already.
+        Accepts the options of `redis.RedisCluster`. The password is set already.
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
-        return clients.of_cluster(self._cluster, options)
+        return clients.create_cluster_client(self._group, options)
+
+    def _wrap_migration(self, migration: SlotMigration) -> BlockingSlotMigration:
+        source, target = self._wrap(migration.source), self._wrap(migration.target)
+        return BlockingSlotMigration(migration, self._thread, source, target)
 
     def add_node(self, *, replica_of: BlockingClusterNode | None = None) -> BlockingClusterNode:
         """Start another node and introduce it to all others. Returns the node.
@@ -167,15 +172,16 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
         `replica_of` is not a primary.
         """
-        primary = self._node_of(replica_of) if replica_of is not None else None
-        return self._handle(self._thread.run(self._cluster.add_node(replica_of=primary)))
+        unwrapped_replica_of = None if replica_of is None else self._unwrap(replica_of)
+        return self._wrap(self._thread.run(self._group.add_node(replica_of=unwrapped_replica_of)))
 
     def remove_node(self, node: BlockingClusterNode) -> None:
         """Kill a replica or a primary without slots, and let all running nodes forget it.
 
         Raises ValueError for a primary that still has slots or replicas.
         """
-        self._thread.run(self._cluster.remove_node(self._node_of(node)))
+        unwrapped_node = self._unwrap(node)
+        self._thread.run(self._group.remove_node(unwrapped_node))
 
     def replace_node(
         self, node: BlockingClusterNode, *, pause_s: float = 0, grace_s: int = 5
@@ -187,8 +193,10 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
         if the node is down, and TimeoutError.
         """
-        work = self._cluster.replace_node(self._node_of(node), pause_s=pause_s, grace_s=grace_s)
-        return self._handle(self._thread.run(work))
+        unwrapped_node = self._unwrap(node)
+        return self._wrap(
+            self._thread.run(self._group.replace_node(unwrapped_node, pause_s=pause_s, grace_s=grace_s))
+        )
 
     def move_slots(self, slots: Iterable[int], to: BlockingClusterNode, *, atomic: bool = False) -> None:
         """Move slots, given by their numbers, with all their keys to the primary `to`.
@@ -200,7 +208,8 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         With `atomic`, the slots move by the atomic slot migration of Redis 8.4 or Valkey 9, so clients get no
         ASK. That raises ValueError for older versions, and CommandError if a migration is refused or fails.
         """
-        self._thread.run(self._cluster.move_slots(slots, self._node_of(to), atomic=atomic))
+        unwrapped_to = self._unwrap(to)
+        self._thread.run(self._group.move_slots(slots, unwrapped_to, atomic=atomic))
 
     def half_migrate(
         self,
@@ -224,10 +233,9 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         CommandError if `to` is not another primary, and `redis.ResponseError` or `redis.ConnectionError` if
         keys cannot be moved.
         """
-        target = self._node_of(to) if to is not None else None
-        migration = self._thread.run(self._cluster.half_migrate(slot, target, moved=moved, atomic=atomic))
-        return BlockingSlotMigration(
-            migration, self._thread, self._handle(migration.source), self._handle(migration.target)
+        unwrapped_to = None if to is None else self._unwrap(to)
+        return self._wrap_migration(
+            self._thread.run(self._group.half_migrate(slot, unwrapped_to, moved=moved, atomic=atomic))
         )
 
     def fail_over(self, replica: BlockingClusterNode, *, force: bool = False, limit_s: float = 60.0) -> None:
@@ -237,8 +245,8 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
         `limit_s` seconds.
         """
-        work = self._cluster.fail_over(self._node_of(replica), force=force, limit_s=limit_s)
-        self._thread.run(work)
+        unwrapped_replica = self._unwrap(replica)
+        self._thread.run(self._group.fail_over(unwrapped_replica, force=force, limit_s=limit_s))
 
     def restore(self, snapshot: ClusterSnapshot) -> None:
         """Return to the data, roles and slots of a snapshot, without faults and with replicas in sync.
@@ -248,7 +256,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         nodes. The configuration and the servers' time are not changed. Raises ValueError for a snapshot with
         another number of nodes, and TimeoutError if the nodes are not in sync in time.
         """
-        self._thread.run(self._cluster.restore(snapshot))
+        self._thread.run(self._group.restore(snapshot))
 
     def reset(self) -> None:
         """Return to the state after the start: the original nodes, roles, slots and data, without faults.
@@ -256,7 +264,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         This takes milliseconds and keeps client connections open. After a failover, a move of the clock, or
         most administrative commands, all nodes restart instead. Raises StartError or TimeoutError on failure.
         """
-        self._thread.run(self._cluster.reset())
+        self._thread.run(self._group.reset())
 
     def wait_ready(self, limit_s: float = 60.0) -> None:
         """Wait until the running nodes agree on roles, all slots are served, and all replicas are in sync.
@@ -264,7 +272,7 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         Paused nodes are ignored. Raises TimeoutError, which names the reason, if that takes longer than
         `limit_s` seconds.
         """
-        self._thread.run(self._cluster.wait_ready(limit_s))
+        self._thread.run(self._group.wait_ready(limit_s))
 
 
 class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
@@ -282,22 +290,22 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         return self.nodes[0].clock
 
     def client(self, **options: Any) -> Redis:
-        """A redis-py client of the endpoint, or else one that asks the sentinels.
+        """Return a redis-py client of the endpoint, or else one that asks the sentinels.
 
-        Takes the options of `redis.Redis`. The passwords are set already.
+        Accepts the options of `redis.Redis`. The passwords are set already.
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
-        return clients.of_primary(self._group, options)
+        return clients.create_primary_client(self._group, options)
 
     def sentinel_client(self, **options: Any) -> Sentinel:
-        """A redis-py `Sentinel`, for `slave_for` and other methods.
+        """Return a redis-py `Sentinel`, for `slave_for` and other methods.
 
-        Takes the options of `redis.sentinel.Sentinel`. The passwords are set already.
+        Accepts the options of `redis.sentinel.Sentinel`. The passwords are set already.
         """
         import pyredis_cluster.testing.clients.blocking as clients
 
-        return clients.of_sentinels(self._group, options)
+        return clients.create_sentinel_client(self._group, options)
 
     def fail_over(self, limit_s: float = 60.0) -> None:
         """Make a sentinel fail over to a replica (SENTINEL FAILOVER), and wait until all servers follow it.
@@ -312,14 +320,15 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
 
         Raises LookupError if no primary runs, and StartError.
         """
-        return self._handle(self._thread.run(self._group.add_node()))
+        return self._wrap(self._thread.run(self._group.add_node()))
 
     def remove_node(self, node: BlockingNode) -> None:
         """Kill a replica or a sentinel, and let the sentinels forget it.
 
         Raises ValueError for the primary.
         """
-        self._thread.run(self._group.remove_node(self._node_of(node)))
+        unwrapped_node = self._unwrap(node)
+        self._thread.run(self._group.remove_node(unwrapped_node))
 
     def restore(self, snapshot: Data) -> None:
         """Replace the data of the primary with that of a snapshot, and wait until the replicas have it.

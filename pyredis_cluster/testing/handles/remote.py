@@ -40,6 +40,21 @@ class RemoteNode:
         return repr(self._node)
 
     @property
+    def log(self) -> list[str]:
+        """The latest lines of the server's log."""
+        return self._thread.call(lambda: list(self._node.log))
+
+    @property
+    def faults(self) -> NodeFaults:
+        """An object that injects faults into this server. Raises RuntimeError if the server is down.
+
+        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
+        """
+        return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
+
+    # `python -m tests.support.handles` generates the rest of this class.
+
+    @property
     def url(self) -> str:
         """The URL for clients, with the server's password if it has one: `redis://:password@host:port`.
 
@@ -51,11 +66,6 @@ class RemoteNode:
     def certificates(self) -> Certificates | None:
         """The paths of the certificates for clients: `ca`, `client` and `client_key`; None without TLS."""
         return self._node.certificates
-
-    @property
-    def log(self) -> list[str]:
-        """The latest lines of the server's log."""
-        return self._thread.call(lambda: list(self._node.log))
 
     @property
     def events(self) -> list[Event]:
@@ -99,14 +109,6 @@ class RemoteNode:
         """End a pause. Raises RuntimeError if the server is down."""
         self._thread.call(self._node.resume)
 
-    @property
-    def faults(self) -> NodeFaults:
-        """An object that injects faults into this server. Raises RuntimeError if the server is down.
-
-        For example, after `node.faults.error("BUSY later")`, requests get this error as their reply.
-        """
-        return NodeFaults(self._thread.call(lambda: self._node.server), self._thread.call)
-
     def snapshot(self) -> Data:
         """Copy all keys with their remaining TTL. Pass the result to `restore`. O(data).
 
@@ -137,6 +139,8 @@ class RemoteServer(RemoteNode):
 
     _node: ServerNode
 
+    # `python -m tests.support.handles` generates the rest of this class.
+
     @property
     def story(self) -> str:
         """The latest events of this server as text, one line for each."""
@@ -151,6 +155,8 @@ class RemoteClusterNode(RemoteNode):
     """A node of a cluster in another thread."""
 
     _node: ClusterNode
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     @property
     def node_id(self) -> str:
@@ -191,77 +197,94 @@ class RemoteSlotMigration(Generic[_ClusterNodeT]):
         self.target = target
 
 
-class RemoteHosted(Generic[_NodeT]):
+class RemoteServerGroup(Generic[_NodeT]):
     """Servers in another thread. A test controls each through an object of the class `node_type`."""
 
     def __init__(self, hosted: ServerGroup[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
-        self._hosted = hosted
+        self._group = hosted
         self._thread = thread
         self._node_type = node_type
         self._handles: dict[Node, _NodeT] = {}
 
-    def _handle(self, node: Node) -> _NodeT:
+    def _wrap(self, node: Node) -> _NodeT:
+        """Return the handle of a node, which is created on first use."""
         if node not in self._handles:
             self._handles[node] = self._node_type(node, self._thread)
         return self._handles[node]
 
-    def _node_of(self, handle: RemoteNode) -> Any:
+    def _unwrap(self, handle: RemoteNode) -> Any:
+        """Return the node behind a handle."""
         return next(node for node, known in self._handles.items() if known is handle)
 
     @property
     def behind(self) -> tuple[ServerGroup[Any], LoopThread]:
         """The group of servers that this object wraps, and the thread that runs their event loop."""
-        return self._hosted, self._thread
+        return self._group, self._thread
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     @property
     def nodes(self) -> list[_NodeT]:
         """All servers, in the order in which they were created."""
-        return [self._handle(node) for node in self._hosted.nodes]
+        return [self._wrap(node) for node in self._group.nodes]
 
     @property
     def endpoint(self) -> tuple[str, int] | None:
         """The host and port that follow the primary; None without the option `endpoint`."""
-        return self._hosted.endpoint
+        return self._group.endpoint
 
     @property
     def events(self) -> list[Event]:
         """The latest events of all servers, oldest first, such as failures, votes and error replies."""
-        return self._thread.call(lambda: self._hosted.events)
+        return self._thread.call(lambda: self._group.events)
 
     @property
     def story(self) -> str:
         """The latest events of all servers as text, one line for each."""
-        return self._thread.call(lambda: self._hosted.story)
+        return self._thread.call(lambda: self._group.story)
 
     @property
     def log(self) -> str:
         """The latest lines of the logs of all servers. Each line begins with the port of its server."""
-        return self._thread.call(lambda: self._hosted.log)
+        return self._thread.call(lambda: self._group.log)
 
     def heal(self) -> None:
         """End all faults, partitions and pauses of all nodes."""
-        self._thread.call(self._hosted.heal)
+        self._thread.call(self._group.heal)
 
 
-class RemoteCluster(RemoteHosted[_ClusterNodeT]):
+class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
     """A cluster in another thread.
 
     `BlockingCluster` and `AwaitableCluster` add the methods that wait, such as `wait_ready`.
     """
 
+    _group: Cluster
+
     def __init__(self, cluster: Cluster, thread: LoopThread, node_type: type[_ClusterNodeT]) -> None:
         super().__init__(cluster, thread, node_type)
-        self._cluster = cluster
+
+    # `python -m tests.support.handles` generates the rest of this class.
+
+    @property
+    def addresses(self) -> list[tuple[str, int]]:
+        """The host and port of every node, for clients of any kind."""
+        return self._group.addresses
+
+    @property
+    def url(self) -> str:
+        """The URL of the endpoint, or else of the first node, with the password if there is one."""
+        return self._group.url
 
     @property
     def primaries(self) -> list[_ClusterNodeT]:
         """The nodes that run and see themselves as primaries."""
-        return [self._handle(node) for node in self._thread.call(lambda: self._cluster.primaries)]
+        return [self._wrap(node) for node in self._thread.call(lambda: self._group.primaries)]
 
     @property
     def replicas(self) -> list[_ClusterNodeT]:
         """The nodes that run and see themselves as replicas."""
-        return [self._handle(node) for node in self._thread.call(lambda: self._cluster.replicas)]
+        return [self._wrap(node) for node in self._thread.call(lambda: self._group.replicas)]
 
     def node_for(self, key: str | bytes | int) -> _ClusterNodeT:
         """Return the primary that owns the slot of a key.
@@ -269,7 +292,7 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
         `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
         ValueError for a number that is not a slot.
         """
-        return self._handle(self._thread.call(self._cluster.node_for, key))
+        return self._wrap(self._thread.call(self._group.node_for, key))
 
     def replicas_for(self, key: str | bytes | int) -> list[_ClusterNodeT]:
         """Return the running replicas of the primary that owns the slot of a key.
@@ -277,24 +300,14 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
         `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
         ValueError for a number that is not a slot.
         """
-        return [self._handle(node) for node in self._thread.call(self._cluster.replicas_for, key)]
-
-    @property
-    def addresses(self) -> list[tuple[str, int]]:
-        """The host and port of every node, for clients of any kind."""
-        return self._cluster.addresses
-
-    @property
-    def url(self) -> str:
-        """The URL of the endpoint, or else of the first node, with the password if there is one."""
-        return self._cluster.url
+        return [self._wrap(node) for node in self._thread.call(self._group.replicas_for, key)]
 
     def snapshot(self) -> ClusterSnapshot:
         """Copy all keys with their remaining TTL, and the roles and slots of the nodes. O(data).
 
         Pass the result to `restore`. Raises RuntimeError unless all nodes run and agree (see `wait_ready`).
         """
-        return self._thread.call(self._cluster.snapshot)
+        return self._thread.call(self._group.snapshot)
 
     def partition(
         self, some: Iterable[_ClusterNodeT], others: Iterable[_ClusterNodeT], *, one_way: bool = False
@@ -304,5 +317,6 @@ class RemoteCluster(RemoteHosted[_ClusterNodeT]):
         With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
         sent arrives after `heal`. Clients still reach all nodes.
         """
-        nodes = [self._node_of(each) for each in some], [self._node_of(each) for each in others]
-        self._thread.call(lambda: self._cluster.partition(*nodes, one_way=one_way))
+        unwrapped_some = [self._unwrap(handle) for handle in some]
+        unwrapped_others = [self._unwrap(handle) for handle in others]
+        self._thread.call(lambda: self._group.partition(unwrapped_some, unwrapped_others, one_way=one_way))

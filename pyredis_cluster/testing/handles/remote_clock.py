@@ -16,6 +16,8 @@ class RemoteClock:
         self._clock = clock
         self._thread = thread
 
+    # `python -m tests.support.handles` generates the rest of this class.
+
     def time(self) -> float:
         """The time of the servers in seconds since 1970."""
         return self._clock.time()

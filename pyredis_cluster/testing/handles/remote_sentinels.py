@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, TypeVar
 
-from pyredis_cluster.testing.handles.remote import RemoteHosted, RemoteNode
+from pyredis_cluster.testing.handles.remote import RemoteNode, RemoteServerGroup
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.snapshot import Data
@@ -16,41 +16,26 @@ if TYPE_CHECKING:
 _NodeT = TypeVar("_NodeT", bound=RemoteNode)
 
 
-class RemoteSentinelGroup(RemoteHosted[_NodeT]):
+class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
     """Servers with sentinels in another thread."""
+
+    _group: SentinelGroup
 
     def __init__(self, group: SentinelGroup, thread: LoopThread, node_type: type[_NodeT]) -> None:
         super().__init__(group, thread, node_type)
-        self._group = group
         self.master_name = group.master_name
+
+    # `python -m tests.support.handles` generates the rest of this class.
 
     @property
     def servers(self) -> list[_NodeT]:
         """The original primary, then its replicas. Their roles may have changed, and they may be down."""
-        return [self._handle(node) for node in self._group.servers]
+        return [self._wrap(node) for node in self._group.servers]
 
     @property
     def sentinels(self) -> list[_NodeT]:
         """All sentinels, also those that are down."""
-        return [self._handle(node) for node in self._group.sentinels]
-
-    @property
-    def primary(self) -> _NodeT:
-        """The running primary. Raises LookupError if there is none.
-
-        If there are two after a partition, it is the one that more sentinels name to clients.
-        """
-        return self._handle(self._thread.call(lambda: self._group.primary))
-
-    @property
-    def replicas(self) -> list[_NodeT]:
-        """The servers that run and are replicas."""
-        return [self._handle(node) for node in self._thread.call(lambda: self._group.replicas)]
-
-    @property
-    def url(self) -> str:
-        """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
-        return self._thread.call(lambda: self._group.url)
+        return [self._wrap(node) for node in self._group.sentinels]
 
     @property
     def addresses(self) -> list[tuple[str, int]]:
@@ -61,6 +46,24 @@ class RemoteSentinelGroup(RemoteHosted[_NodeT]):
     def sentinel_addresses(self) -> list[tuple[str, int]]:
         """The host and port of each sentinel, in the form that clients take."""
         return self._group.sentinel_addresses
+
+    @property
+    def primary(self) -> _NodeT:
+        """The running primary. Raises LookupError if there is none.
+
+        If there are two after a partition, it is the one that more sentinels name to clients.
+        """
+        return self._wrap(self._thread.call(lambda: self._group.primary))
+
+    @property
+    def replicas(self) -> list[_NodeT]:
+        """The servers that run and are replicas."""
+        return [self._wrap(node) for node in self._thread.call(lambda: self._group.replicas)]
+
+    @property
+    def url(self) -> str:
+        """The URL of the endpoint, or else of the present primary. Raises LookupError if there is neither."""
+        return self._thread.call(lambda: self._group.url)
 
     def snapshot(self) -> Data:
         """Copy the keys of the primary with their remaining TTL. O(data).
@@ -76,5 +79,6 @@ class RemoteSentinelGroup(RemoteHosted[_NodeT]):
         With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
         sent arrives after `heal`. Clients still reach all nodes.
         """
-        nodes = [self._node_of(each) for each in some], [self._node_of(each) for each in others]
-        self._thread.call(lambda: self._group.partition(*nodes, one_way=one_way))
+        unwrapped_some = [self._unwrap(handle) for handle in some]
+        unwrapped_others = [self._unwrap(handle) for handle in others]
+        self._thread.call(lambda: self._group.partition(unwrapped_some, unwrapped_others, one_way=one_way))

@@ -27,7 +27,7 @@ from pyredis_cluster.testing.handles.awaitable import AwaitableClock, AwaitableS
 from pyredis_cluster.testing.handles.blocking import BlockingClock, BlockingSlotMigration
 from pyredis_cluster.testing.servers.server import ServerNode
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
-from tests.support.blocking_handles import TARGET, blocking_source
+from tests.support.handles import generate_files
 
 HANDLES = {
     AwaitableClock: Clock,
@@ -50,7 +50,7 @@ WITH_OWN_TEXT = {"client", "sentinel_client", "startup_nodes", "finish"}
 
 
 @pytest.mark.parametrize("handle", HANDLES, ids=lambda handle: handle.__name__)
-def test_every_member_is_described_as_by_the_object_itself(handle: type) -> None:
+def test_handle_members_have_the_docstrings_of_the_wrapped_object(handle: type) -> None:
     for name in dir(handle):
         if name.startswith("_"):
             continue
@@ -61,5 +61,7 @@ def test_every_member_is_described_as_by_the_object_itself(handle: type) -> None
             assert text == inspect.getdoc(inspect.getattr_static(HANDLES[handle], name)), name
 
 
-def test_the_blocking_handles_are_written_from_the_awaitable_ones() -> None:
-    assert ast.dump(ast.parse(TARGET.read_text("utf-8"))) == ast.dump(ast.parse(blocking_source()))
+def test_generated_handles_are_up_to_date() -> None:
+    for path, source in generate_files().items():
+        is_up_to_date = ast.dump(ast.parse(path.read_text("utf-8"))) == ast.dump(ast.parse(source))
+        assert is_up_to_date, f"{path.name} is out of date: run `python -m tests.support.handles`"
