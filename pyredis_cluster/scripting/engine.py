@@ -226,7 +226,9 @@ class Engine:
         if run.caller.obeys:
             return begin()
         # A paused script can only go on in the thread in which it began.
-        return self._strand.run_later(begin) if self._server.host.is_visited else self._strand.run(begin)
+        return (
+            self._strand.run_later(begin) if self._server.host.is_running_inline else self._strand.run(begin)
+        )
 
     def _end(self, result: Any) -> Reply:
         """End the current script run, and convert its result to a reply.

@@ -399,9 +399,9 @@ class Server:
         self.loop.call_soon(self.work, callback, args)
 
     @property
-    def is_visited(self) -> bool:
+    def is_running_inline(self) -> bool:
         """Whether this request runs in the thread of its client instead of that of the event loop."""
-        return getattr(self.loop, "is_visited", False)
+        return getattr(self.loop, "is_running_inline", False)
 
     def stall(self, on: bool) -> None:
         """Stop reading, writing and all timers while a script runs; with `on` false, resume them."""

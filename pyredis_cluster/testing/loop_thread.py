@@ -59,7 +59,7 @@ class LoopThread:
         self.before_stop: Callable[[], object] | None = None
         """Called before servers are stopped. It makes `reserved_until` come soon."""
         self.call_count = 0
-        """How often other threads have had code run by `call`, `run`, `wait` or `visit`."""
+        """How often other threads have had code run by `call`, `run`, `wait` or `run_inline`."""
         self.allows_direct = True
         """Whether new connections of clients may be direct ones."""
 
@@ -201,15 +201,15 @@ class LoopThread:
 
     @property
     def open_loop(self) -> OpenLoop | None:
-        """The event loop, if it runs and other threads can visit it."""
+        """The event loop, if it runs and supports `run_inline`."""
         loop = self._loop
         return loop if isinstance(loop, OpenLoop) and has_plain_sockets() and not self._is_inherited else None
 
-    def visit(self, function: Callable[[], _T]) -> _T | None:
-        """Call a function in place of the loop's thread. Returns None, without a call, if that cannot be."""
+    def run_inline(self, function: Callable[[], _T]) -> _T | None:
+        """Call `function` in the caller's thread, as `OpenLoop.run_inline` does. None if it cannot."""
         self.call_count += 1
         loop = self.open_loop
-        return loop.visit(function) if loop is not None else None
+        return loop.run_inline(function) if loop is not None else None
 
     def settle(self) -> None:
         """Give the servers up to a second to answer the requests that have reached their sockets."""

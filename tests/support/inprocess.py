@@ -126,7 +126,7 @@ class FakeHost:
         """Schedule a call for the next turn of the event loop, which is a millisecond later."""
         self.call_later(1, callback, *args)
 
-    is_visited = False
+    is_running_inline = False
 
     def stall(self, on: bool) -> None:
         """Do nothing: the test decides when a client sends."""

@@ -46,7 +46,7 @@ class Host(Protocol):
         """The server's log."""
 
     @property
-    def is_visited(self) -> bool:
+    def is_running_inline(self) -> bool:
         """Whether this request runs in the thread of its client instead of that of the event loop."""
 
     def call_later(self, delay_ms: float, callback: Callable[..., object], *args: Any) -> Timer:

@@ -32,7 +32,7 @@ class _NoHost:
 
     def __init__(self, host: Host) -> None:
         self.log = host.log
-        self.is_visited = False
+        self.is_running_inline = False
         self.information = host.information
         self.secret_bits = host.secret_bits
         self.handler_failed = host.handler_failed

@@ -113,7 +113,7 @@ class AofSource(Source):
 
     def advance(self, budget: int) -> bool:
         strand = self._strand
-        run = strand.run_later if self._server.is_visited else strand.run
+        run = strand.run_later if self._server.is_running_inline else strand.run
         result = strand.resume() if self._is_paused else run(partial(self._load, budget))
         self._is_paused = result is self._paused
         if result is not True:

@@ -27,7 +27,7 @@ from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient, direct_client
 
 pytestmark = [
-    pytest.mark.usefixtures("_patient_visitors"),
+    pytest.mark.usefixtures("_long_wait_for_loop"),
     pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
 ]
 

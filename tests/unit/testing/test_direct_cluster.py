@@ -12,7 +12,7 @@ from pyredis_cluster import Cluster
 from pyredis_cluster.server.clients.connection import ClientConnection
 
 pytestmark = [
-    pytest.mark.usefixtures("_patient_visitors"),
+    pytest.mark.usefixtures("_long_wait_for_loop"),
     pytest.mark.skipif(sys.platform == "win32", reason="Windows has no direct connections"),
 ]
 

@@ -12,7 +12,7 @@ from pyredis_cluster.testing.fixtures.pool import Pool
 pytestmark = pytest.mark.slow
 
 _TRIES = 20
-"""A visit is refused while the loop has work of its own, such as gossip."""
+"""`run_inline` refuses while the loop has work of its own, such as gossip."""
 
 
 @pytest.fixture(scope="module")
@@ -26,7 +26,7 @@ def pool():
 def cluster(pool):
     with pool.lend(Cluster, {}) as cluster:
         if pool.thread.open_loop is None:
-            pytest.skip("this event loop cannot be visited")
+            pytest.skip("this event loop has no `run_inline`")
         yield cluster
 
 
