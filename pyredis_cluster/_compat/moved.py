@@ -416,7 +416,7 @@ MOVED: dict[str, str] = {
     "testing.node": "testing.servers.node deployment.waiting",
     "testing.obstacles": "deployment.surveying deployment.readiness",
     "testing.open_clients": "testing.clients.open_clients",
-    "testing.pool": "testing.fixtures.pool",
+    "testing.pool": "testing.fixtures.pool _compat.lendable",
     "testing.ports": "deployment.ports",
     "testing.remote": "testing.handles.remote RemoteHosted=RemoteServerGroup",
     "testing.remote_clock": "testing.handles.remote_clock testing.handles.blocking testing.handles.awaitable",

@@ -7,29 +7,18 @@ from collections.abc import Iterator
 
 import pytest
 
-from pyredis_cluster import Server
+from pyredis_cluster import Cluster, Server
 from pyredis_cluster.testing.fixtures.pool import Pool
 from tests.support.wire import RawClient, encode
 
 
-class Servers:
-    """Fake servers that record which of their methods the pool calls."""
-
-    def __init__(self, name: str = "", *, resets: bool = True) -> None:
-        self.name = name
-        self.resets = resets
-        self.done: list[str] = []
-
-    async def start(self) -> None:
-        self.done.append("start")
-
+class UnresettableServer(Server):
     async def reset(self) -> None:
-        self.done.append("reset")
-        if not self.resets:
-            raise TimeoutError
+        raise TimeoutError
 
-    async def stop(self) -> None:
-        self.done.append("stop")
+
+def is_running(servers) -> bool:
+    return any(node.is_up for node in servers.nodes)
 
 
 @pytest.fixture
@@ -39,30 +28,31 @@ def pool() -> Iterator[Pool]:
     pool.close()
 
 
-def test_same_options_get_the_same_again(pool: Pool) -> None:
-    with pool.lend(Servers, {"name": "one"}) as first:
-        pass
-    with pool.lend(Servers, {"name": "other"}) as other:
+def test_servers_are_reset_and_reused_for_the_same_options(pool: Pool) -> None:
+    with pool.lend(Server, {"seed": 1}) as first:
+        pool.thread.call(first.nodes[0].run, "SET", "key", "value")
+    with pool.lend(Server, {"seed": 2}) as other:
         assert other is not first
-    with pool.lend(Servers, {"name": "one"}) as again:
+    with pool.lend(Server, {"seed": 1}) as again:
         assert again is first
-    assert first.done == ["start", "reset"]
+        assert pool.thread.call(again.nodes[0].run, "DBSIZE") == 0
 
 
-def test_two_at_once_are_two(pool: Pool) -> None:
-    with pool.lend(Servers, {}) as first, pool.lend(Servers, {}) as second:
+def test_overlapping_loans_get_different_servers(pool: Pool) -> None:
+    with pool.lend(Server, {}) as first, pool.lend(Server, {}) as second:
         assert first is not second
+    assert [is_running(first), is_running(second)] == [True, True]
     pool.close()
-    assert first.done == second.done == ["start", "stop"]
+    assert [is_running(first), is_running(second)] == [False, False]
 
 
-def test_one_that_cannot_be_reset_is_replaced(pool: Pool) -> None:
-    with pool.lend(Servers, {"resets": False}) as first:
-        pass
+def test_a_server_that_cannot_be_reset_is_replaced_with_a_warning(pool: Pool) -> None:
+    with pool.lend(UnresettableServer, {}) as first:
+        pool.thread.call(first.nodes[0].kill)  # A running server would be cleared without `reset`.
     warned = pytest.warns(RuntimeWarning, match="could not be reset")
-    with warned, pool.lend(Servers, {"resets": False}) as second:
+    with warned, pool.lend(UnresettableServer, {}) as second:
         assert second is not first
-    assert first.done == ["start", "reset", "stop"]
+    assert first.nodes == []
 
 
 def test_a_dead_server_with_real_files_is_replaced_without_a_warning(pool: Pool, tmp_path) -> None:
@@ -72,33 +62,29 @@ def test_a_dead_server_with_real_files_is_replaced_without_a_warning(pool: Pool,
             pool.thread.call(server.nodes[0].kill)
 
 
-def test_those_wanted_longest_ago_make_room(pool: Pool) -> None:
+def test_the_least_recently_used_servers_are_stopped_first(pool: Pool) -> None:
     lent = []
-    for name in "abcd":
-        with pool.lend(Servers, {"name": name}) as servers:
-            lent.append(servers)
-    with pool.lend(Servers, {"name": "a"}) as again:
+    for seed in range(4):
+        with pool.lend(Server, {"seed": seed}) as server:
+            lent.append(server)
+    with pool.lend(Server, {"seed": 0}) as again:
         assert again is lent[0]
-    with pool.lend(Servers, {"name": "e"}):
+    with pool.lend(Server, {"seed": 4}):
         pass
-    assert [servers.done[-1] for servers in lent] == ["reset", "stop", "start", "start"]
+    assert list(map(is_running, lent)) == [True, False, True, True]
 
 
-def test_large_groups_leave_room_for_the_next(pool: Pool) -> None:
-    def group(size: int) -> Servers:
-        servers = Servers()
-        servers.nodes = [None] * size
-        return servers
-
+def test_idle_groups_are_stopped_when_they_exceed_the_node_limit(pool: Pool, monkeypatch) -> None:
+    monkeypatch.setattr("pyredis_cluster.testing.fixtures.pool._MAX_IDLE_NODES", 5)
     lent = []
-    for size in (6, 8, 10, 20):
-        with pool.lend(group, {"size": size}) as servers:
-            lent.append(servers)
-        if size == 10:
-            assert [each.done[-1] for each in lent] == ["stop", "start", "start"]
-    assert [each.done[-1] for each in lent] == ["stop", "stop", "stop", "start"]
-    with pool.lend(group, {"size": 1}):
-        assert lent[-1].done[-1] == "stop"
+    for size in (1, 2, 3, 6):
+        with pool.lend(Cluster, {"primaries": size, "replicas_per_primary": 0}) as cluster:
+            lent.append(cluster)
+        if size == 3:
+            assert list(map(is_running, lent)) == [False, True, True]
+    assert list(map(is_running, lent)) == [False, False, False, True]
+    with pool.lend(Server, {}):
+        assert not is_running(lent[-1])
 
 
 @pytest.mark.slow
