@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -120,6 +121,16 @@ def set_directives(config: Config, directives: Mapping[str, object]) -> None:
         name, value = sources[error.line.number - 1]
         hint = f". {error.hint}" if error.hint else ""
         raise ValueError(f"{name} {directive_text(value)!r}: {error.reason}{hint}") from None
+
+
+def refuse_file_as_seed(seed: object) -> None:
+    """Raise TypeError if a random seed is a path, a list, or the name of an existing file."""
+    names_file = isinstance(seed, str | bytes) and os.path.isfile(seed)
+    if names_file or isinstance(seed, os.PathLike | list | tuple):
+        raise TypeError(
+            "`seed` is a number for random decisions. "
+            f"To start a Server, Cluster or SentinelGroup with data, use load={seed!r}"
+        )
 
 
 def refuse_process_directives(config: Config) -> None:

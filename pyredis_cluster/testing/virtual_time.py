@@ -21,6 +21,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, ParamSpec, Protocol, TypeVar, overload
 
 from pyredis_cluster.testing.loops import current_loop
+from pyredis_cluster.testing.settings import refuse_file_as_seed
 from pyredis_cluster.testing.simulation.program_clock import virtual_clock_functions
 from pyredis_cluster.testing.simulation.program_loop import ProgramLoop
 
@@ -89,14 +90,19 @@ class VirtualTime:
         `seed` decides all random choices, `limit_s` is the virtual time that the coroutine may take, and
         `unix_time_s` the time of the servers' clocks at the start, by default the real time.
 
-        Raises DeadlockError if the coroutine waits for something that never happens or takes too long, and
-        RuntimeError inside a running event loop.
+        Raises DeadlockError if the coroutine waits for something that never happens or takes too long,
+        RuntimeError inside a running event loop, and TypeError if `seed` names a file.
         """
         if current_loop() is not None:
             program.close()
             raise RuntimeError(
                 "virtual time has an event loop of its own: it cannot begin inside another one"
             )
+        try:
+            refuse_file_as_seed(seed)
+        except TypeError:
+            program.close()
+            raise
         if unix_time_s is None:
             # Start the virtual clock at a whole second, so that runs with the same seed see the same
             # fractions of a second.

@@ -256,7 +256,10 @@ def test_resp_that_only_begins_like_an_aof_is_read_strictly(tmp_path, command):
 
 
 @pytest.mark.parametrize("kind", [Server, Cluster, SentinelGroup])
-def test_misplaced_arguments_are_refused(kind):
+def test_misplaced_arguments_are_refused(kind, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    kind(seed="orders.redis")  # Any text that names no file is a valid random seed.
+    (tmp_path / "orders.redis").touch()
     with pytest.raises(TypeError, match=r"use load='orders\.redis'"):
         kind(seed="orders.redis")
     with pytest.raises(ValueError, match="need `load`"):

@@ -25,6 +25,7 @@ from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 from pyredis_cluster.testing.servers.node import Node, Surroundings, config_of
+from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -111,8 +112,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         load: InitialDataFiles | None = None,
         load_choices: LoadChoices | None = None,
     ) -> None:
-        if isinstance(seed, str | bytes | os.PathLike | list | tuple):
-            raise TypeError(f"`seed` is a number for random decisions. To start with data, use load={seed!r}")
+        refuse_file_as_seed(seed)
         if profile is not None and endpoint is not False:
             raise ValueError("`hosted` has an endpoint already, which behaves as that of the service")
         if ports is not None and len(ports) != count:

@@ -26,7 +26,7 @@ from pyredis_cluster.config.config import Config
 from pyredis_cluster.config.loader import load
 from pyredis_cluster.server.log import Log
 from pyredis_cluster.server.server import Server
-from pyredis_cluster.testing.settings import DirectiveValue, set_directives
+from pyredis_cluster.testing.settings import DirectiveValue, refuse_file_as_seed, set_directives
 from pyredis_cluster.testing.simulation.client import SimulatedClient
 from pyredis_cluster.testing.simulation.clock import SimulatedClock
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
@@ -160,6 +160,7 @@ class SimulatedWorld:
     """The class of the servers that hosts start. Tests may set one with more features."""
 
     def __init__(self, seed: int) -> None:
+        refuse_file_as_seed(seed)
         self.seed = seed
         self.random = random.Random(seed)
         self.loop = VirtualLoop()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,8 @@ import redis.asyncio
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.testing.settings import DirectiveValue
+from pyredis_cluster.testing.simulation.world import SimulatedWorld
+from pyredis_cluster.testing.virtual_time import virtual_time
 
 PASSWORD = 'a b"c/@é'
 
@@ -173,3 +176,10 @@ async def test_users_are_restored_between_tests() -> None:
         server.run("ACL", "DELUSER", "alice")
         server.clear()
         assert server.run("ACL", "LIST") == before
+
+
+def test_simulations_refuse_a_file_as_random_seed() -> None:
+    with pytest.raises(TypeError, match="use load="):
+        SimulatedWorld(__file__)
+    with pytest.raises(TypeError, match="use load="):
+        virtual_time.run(asyncio.sleep(0), seed=__file__)
