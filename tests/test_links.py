@@ -14,7 +14,12 @@ from pyredis_cluster.finders.options import OPTIONS, FrontEnd
 
 ROOT = Path(__file__).resolve().parent.parent
 MANUAL = sorted(ROOT.glob("docs/**/*.md"))
-PAGES = [*sorted(ROOT.glob("*.md")), *MANUAL, *sorted(ROOT.glob("tests/*/README.md"))]
+PAGES = [
+    *sorted(ROOT.glob("*.md")),
+    *MANUAL,
+    ROOT / "benchmarks/README.md",
+    *sorted(ROOT.glob("tests/*/README.md")),
+]
 PACKAGE = ROOT / "pyredis_cluster"
 FOREIGN_NAMES = re.compile(
     r"test_greeting\.py|demo/.*|.*/NAME/|uuid4|compatibilityMode|micromamba|\w+_cpulist|\w+_SERVER"
