@@ -1,4 +1,4 @@
-# For whoever hosts the project on GitHub: the quick tests on three systems. `.ci/run` has the comparisons with real servers.
+# For whoever hosts the project on GitHub: `.ci/run`, and the quick tests on three systems.
 name: Tests
 
 on:
@@ -31,16 +31,7 @@ jobs:
       - name: A cluster and sentinels through a failover and a restart
         run: python -m pytest -q tests/integration/test_up_restarts.py
 
-  lint:
-    name: Lint and types
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
-      - run: python -m pip install -e ".[test,dev]"
-      - run: ruff check
-      - run: ruff format --check
-      - run: mypy
+  run:
+    uses: ./.github/workflows/script.yml
+    with:
+      script: run

@@ -3,12 +3,10 @@
 Each must be found within 500 seeds; which seed finds it depends on every detail of the servers. The first
 bug, failure reports that never expire, is found in about one of 18 runs without network faults. The second
 bug, a vote that is not saved to disk, is found in one of 250 runs, since the voter must lose power before it
-saves anything else. That search takes up to two minutes, so it only runs if PYREDIS_TEST_CATCHES is set.
+saves anything else. That search takes up to two minutes.
 """
 
 from __future__ import annotations
-
-import os
 
 import pytest
 
@@ -39,9 +37,6 @@ def _first_failure(seeds: range) -> str:
     pytest.fail(f"nothing found by seeds {seeds}")
 
 
-@pytest.mark.skipif(
-    "PYREDIS_TEST_CATCHES" not in os.environ, reason="takes minutes; set PYREDIS_TEST_CATCHES"
-)
 def test_a_vote_that_is_not_saved_before_it_leaves(monkeypatch: pytest.MonkeyPatch) -> None:
     def forgetful(state: ClusterState, sender: KnownNode, request: Header) -> None:
         saved = state.out.save, state.out.fsync

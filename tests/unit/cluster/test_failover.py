@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 
 from pyredis_cluster.cluster import admin, wire
@@ -62,13 +60,12 @@ def test_a_replica_takes_over_and_the_former_primary_follows_it(world: World, no
         node.core.state.check()
 
 
-def test_a_failover_of_six_nodes_at_the_default_timeout_is_quick_to_simulate(world: World) -> None:
+def test_a_failover_of_six_nodes_at_the_default_timeout_takes_less_than_two_timeouts(world: World) -> None:
     primaries = world.cluster(3, node_timeout_ms=15_000)
     replicas = world.replicas(primaries, (7003, 7004, 7005), node_timeout_ms=15_000)
-    started_s = time.perf_counter()
     primaries[0].stop()
-    world.run_until(lambda: not replicas[0].core.is_replica and all_well(world))
-    assert time.perf_counter() - started_s < 2  # an idle machine needs a tenth of that
+    took_ms = world.run_until(lambda: not replicas[0].core.is_replica and all_well(world), limit_ms=60_000)
+    assert 15_000 < took_ms < 30_000
 
 
 def test_an_election_begins_with_the_first_tick_after_its_delay(world: World) -> None:

@@ -17,6 +17,7 @@ from pyredis_cluster.server.cluster.settings import cluster_settings
 from pyredis_cluster.testing.simulation.disk import SimulatedDisk
 from tests.support.inloop import make_config, peer, serving, until
 from tests.support.inprocess import Harness
+from tests.support.loopback import needs_address
 
 TESTS = Path(__file__).parents[2]
 OK = b"+OK\r\n"
@@ -260,6 +261,7 @@ async def test_what_sentinels_are_told() -> None:
 
 
 @effect_of("bind-source-addr")
+@needs_address("127.0.0.9")
 async def test_address_that_outgoing_connections_come_from() -> None:
     async with (
         serving() as primary,

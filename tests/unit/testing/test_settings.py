@@ -15,6 +15,7 @@ from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.testing.settings import DirectiveValue
 from pyredis_cluster.testing.simulation.world import SimulatedWorld
 from pyredis_cluster.testing.virtual_time import virtual_time
+from tests.support.loopback import needs_address
 
 PASSWORD = 'a b"c/@é'
 
@@ -97,7 +98,12 @@ async def test_sentinels_and_their_clients_have_the_passwords(
 
 
 @pytest.mark.parametrize(
-    ("bind", "host"), [("127.0.0.2", "127.0.0.2"), ("0.0.0.0", "127.0.0.1"), ("* -::*", "127.0.0.1")]
+    ("bind", "host"),
+    [
+        pytest.param("127.0.0.2", "127.0.0.2", marks=needs_address("127.0.0.2")),
+        ("0.0.0.0", "127.0.0.1"),
+        ("* -::*", "127.0.0.1"),
+    ],
 )
 async def test_clients_find_the_address_of_bind(bind: str, host: str) -> None:
     async with Cluster(primaries=1, config={"bind": bind}) as cluster, cluster.client() as client:
@@ -108,6 +114,7 @@ async def test_clients_find_the_address_of_bind(bind: str, host: str) -> None:
 
 
 @pytest.mark.slow
+@needs_address("127.0.0.2")
 async def test_sentinels_find_the_address_of_bind() -> None:
     config = {"bind": "127.0.0.2"}
     async with (
