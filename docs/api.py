@@ -13,6 +13,7 @@ from pyredis_cluster import (
     ClusterCheck,
     SentinelGroup,
     Server,
+    SimulatedWorld,
     async_try_interleavings,
     try_faults,
     try_interleavings,
@@ -28,7 +29,7 @@ from pyredis_cluster.testing.handles import (
     blocking,
 )
 from pyredis_cluster.testing.handles.remote import RemoteNode
-from pyredis_cluster.testing.simulation.world import ConfiguredHost, SimulatedWorld
+from pyredis_cluster.testing.simulation.world import ConfiguredHost
 
 _ABOUT = """\
 What tests in Python can call. [The recipes](../tasks/recipes.md) show it in use.
@@ -37,8 +38,24 @@ Inside a running event loop, use `async with` and `await`. Elsewhere, use `with`
 when they are done, without `await`. Fixtures give blocking objects unless their name begins with `async_`.
 Blocking objects make blocking clients of redis-py, and the others asynchronous clients.
 
-The tables list all members that are meant for tests. For annotations, `pyredis_cluster.testing` has the types
-that fixtures give, such as `BlockingServer`, `BlockingCluster` and `AwaitableCluster`."""
+Import the functions, classes and exceptions from `pyredis_cluster`. For annotations,
+`pyredis_cluster.testing` has the types that fixtures give,
+such as `BlockingServer`, `BlockingCluster` and `AwaitableCluster`."""
+
+_EXCEPTIONS = {
+    "StartError": "Servers cannot start, for example because a port is taken, or initial data is malformed."
+    " The message names the cause. A fixture fails its test with that message.",
+    "CommandError": "A node refuses an operation, such as a failover or the move of a slot. The message is"
+    " its error reply, and `code` is the first word of that, as bytes.",
+    "DeadlockError": "A test in virtual time waits for something that never happens, or exceeds its time"
+    " limit. The message says where each task waits. It is a `RuntimeError`.",
+    "hiredis.ReplyError": "A command that `run` has sent gets an error reply. Clients from `client()` raise"
+    " the errors of redis-py.",
+    "ValueError": "An option or argument is wrong, or does not fit these servers or their version.",
+    "LookupError": "No running node fits, for example as the owner of a slot.",
+    "RuntimeError": "An operation is not possible now, for example on a node that is down.",
+    "TimeoutError": "The nodes have not reached the awaited state in time.",
+}
 
 _HANDLES: dict[str, tuple[type, type]] = {
     "Server": (blocking.BlockingServer, awaitable.AwaitableServer),
@@ -89,11 +106,13 @@ def reference() -> str:
             _text(function),
         ]
     parts += ["## `ClusterCheck`", f"`{_signature(ClusterCheck, 'ClusterCheck')}`", _text(ClusterCheck)]
-    parts += [f"`report()`: {_text(ClusterCheck.report)}"]
+    parts += _members("ClusterCheck", ClusterCheck, "report")
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
     parts += ["## `Event`", _text(Event), _event_kinds()]
     parts += _simulated_world()
+    rows = ((f"`{name}`", text) for name, text in _EXCEPTIONS.items())
+    parts += ["## Exceptions", table(("exception", "when it is raised"), rows)]
     return "\n\n".join(parts) + "\n"
 
 
@@ -109,7 +128,7 @@ def _event_kinds() -> str:
 
 def _fixtures() -> str:
     return "\n".join(
-        f"* `{name}`: {_first_line(value)}"
+        f"* `{name}`: {' '.join(_text(value).split())}"
         for name, value in vars(plugin).items()
         if type(value).__name__ == "FixtureFunctionDefinition" and name[0] != "_"
     )
@@ -117,20 +136,30 @@ def _fixtures() -> str:
 
 def _simulated_world() -> Iterator[str]:
     yield "## `SimulatedWorld`"
-    yield f"`{_signature(SimulatedWorld, 'SimulatedWorld')}`, from `{SimulatedWorld.__module__}`"
+    yield f"`{_signature(SimulatedWorld, 'SimulatedWorld')}`"
     yield f"{_text(SimulatedWorld)} See [the example](../tasks/sentinel.md#in-the-simulated-world)."
-    yield _members(SimulatedWorld, "close", "configured_host", "host", "run", "until")
-    yield "A host has these members, and `config_text` only if `configured_host` has made it:"
-    yield _members(ConfiguredHost, "config_text", "kill", "lose_power", "start", "stop")
+    yield from _members("SimulatedWorld", SimulatedWorld, "close", "configured_host", "host", "run", "until")
+    yield "## `ConfiguredHost`"
+    yield "A machine of a `SimulatedWorld`. It has `config_text` only if `configured_host` has made it."
+    yield from _members(
+        "ConfiguredHost", ConfiguredHost, "config_text", "kill", "lose_power", "start", "stop"
+    )
 
 
-def _members(kind: type, *names: str) -> str:
-    def row(name: str) -> tuple[str, str]:
+def _members(title: str, kind: type, *names: str) -> Iterator[str]:
+    for name in names:
         member = getattr(kind, name)
-        prefix = "await " if inspect.iscoroutinefunction(member) else ""
-        return f"`{prefix}{_signature(member, name) if callable(member) else name}`", _first_line(member)
+        yield _member(title, name, member, is_awaited=inspect.iscoroutinefunction(member))
 
-    return table(("member", "what it does"), map(row, names))
+
+def _member(title: str, name: str, member: object, *, is_awaited: bool) -> str:
+    """Return a heading that can be linked to, the signature of a method, and the whole docstring."""
+    parts = [f"### `{title}.{name}`"]
+    if inspect.isfunction(member):
+        code = _signature(member, name).replace("Blocking", "")
+        code = code.replace("_ClusterNodeT", "ClusterNode").replace("_NodeT", "Node")
+        parts.append(f"`await {code}`" if is_awaited else f"`{code}`")
+    return "\n\n".join([*parts, _ATTRIBUTES.get(title, {}).get(name) or _text(member)])
 
 
 def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:
@@ -142,21 +171,15 @@ def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:
     if issubclass(handle, RemoteNode) and title != "Node":
         yield "It has all members of [`Node`](#node), and these:"
         left_out = set(dir(blocking.BlockingNode))
-    rows = {name: (name, text) for name, text in _ATTRIBUTES.get(title, {}).items()}
-    for name, member in inspect.getmembers_static(handle):
-        if name[0] != "_" and name not in left_out:
-            prefix = "await " if inspect.iscoroutinefunction(getattr(asynchronous, name)) else ""
-            code = prefix + _signature(member, name) if inspect.isfunction(member) else name
-            rows[name] = (
-                code.replace("Blocking", "")
-                .replace("_ClusterNodeT", "ClusterNode")
-                .replace("_NodeT", "Node"),
-                _first_line(member),
-            )
-    lines = (
-        "| `{}` | {} |".format(*(part.replace("|", "\\|") for part in rows[name])) for name in sorted(rows)
-    )
-    yield "\n".join(("| member | what it does |", "|---|---|", *lines))
+    members = dict.fromkeys(_ATTRIBUTES.get(title, ())) | {
+        name: member
+        for name, member in inspect.getmembers_static(handle)
+        if name[0] != "_" and name not in left_out
+    }
+    yield ", ".join(f"[`{name}`](#{title.lower()}{name})" for name in sorted(members))
+    for name in sorted(members):
+        is_awaited = inspect.iscoroutinefunction(getattr(asynchronous, name, None))
+        yield _member(title, name, members[name], is_awaited=is_awaited)
 
 
 def _signature(function: Callable[..., Any], name: str) -> str:
@@ -169,7 +192,3 @@ def _signature(function: Callable[..., Any], name: str) -> str:
 
 def _text(value: object) -> str:
     return inspect.getdoc(value) or ""
-
-
-def _first_line(value: object) -> str:
-    return " ".join(_text(value).partition("\n\n")[0].split())

@@ -10,6 +10,8 @@ PYTEST_DONT_REWRITE
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from pyredis_cluster.protocol.errors import CommandError as CommandError
+    from pyredis_cluster.server.errors import StartError as StartError
     from pyredis_cluster.testing.handles.awaitable import AwaitableCluster as AwaitableCluster
     from pyredis_cluster.testing.handles.awaitable import AwaitableClusterNode as AwaitableClusterNode
     from pyredis_cluster.testing.handles.awaitable import AwaitableNode as AwaitableNode
@@ -26,20 +28,26 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.handles.blocking import BlockingServer as BlockingServer
     from pyredis_cluster.testing.servers.cluster_node import ClusterNode as ClusterNode
     from pyredis_cluster.testing.servers.node import Node as Node
+    from pyredis_cluster.testing.simulation.loop import DeadlockError as DeadlockError
+    from pyredis_cluster.testing.simulation.world import SimulatedWorld as SimulatedWorld
 
 _MODULES = {
-    "AwaitableCluster": "handles.awaitable",
-    "AwaitableClusterNode": "handles.awaitable",
-    "AwaitableNode": "handles.awaitable",
-    "AwaitableServer": "handles.awaitable",
-    "AwaitableSentinelGroup": "handles.awaitable",
-    "BlockingCluster": "handles.blocking",
-    "BlockingClusterNode": "handles.blocking",
-    "BlockingNode": "handles.blocking",
-    "BlockingServer": "handles.blocking",
-    "BlockingSentinelGroup": "handles.blocking",
-    "ClusterNode": "servers.cluster_node",
-    "Node": "servers.node",
+    "AwaitableCluster": "testing.handles.awaitable",
+    "AwaitableClusterNode": "testing.handles.awaitable",
+    "AwaitableNode": "testing.handles.awaitable",
+    "AwaitableServer": "testing.handles.awaitable",
+    "AwaitableSentinelGroup": "testing.handles.awaitable",
+    "BlockingCluster": "testing.handles.blocking",
+    "BlockingClusterNode": "testing.handles.blocking",
+    "BlockingNode": "testing.handles.blocking",
+    "BlockingServer": "testing.handles.blocking",
+    "BlockingSentinelGroup": "testing.handles.blocking",
+    "ClusterNode": "testing.servers.cluster_node",
+    "Node": "testing.servers.node",
+    "SimulatedWorld": "testing.simulation.world",
+    "CommandError": "protocol.errors",
+    "DeadlockError": "testing.simulation.loop",
+    "StartError": "server.errors",
 }
 
 
@@ -52,4 +60,4 @@ if not TYPE_CHECKING:  # Hidden from type checkers: with `__getattr__`, they wou
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from importlib import import_module
 
-        return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+        return getattr(import_module(f"pyredis_cluster.{_MODULES[name]}"), name)

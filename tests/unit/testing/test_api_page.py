@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import re
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+import pyredis_cluster.testing
 from pyredis_cluster import Cluster, SentinelGroup, Server
 
 pytestmark = pytest.mark.slow
@@ -46,14 +49,13 @@ INTERNAL_IN_THE_LOOP = {
 
 
 def listed() -> dict[str, dict[str, bool]]:
-    """For each table of the page its members, and whether they are awaited."""
+    """For each class on the page, its members and whether they are awaited."""
     tables = {}
-    for section in PAGE.read_text("utf-8").split("\n## ")[1:]:
-        if rows := re.findall(r"^\| `(await )?(\w+)", section, re.MULTILINE):
-            tables[section.split("`")[1]] = {name: bool(prefix) for prefix, name in rows}
+    for title, name, prefix in re.findall(r"### `(\w+)\.(\w+)`\n\n(`await )?", PAGE.read_text("utf-8")):
+        tables.setdefault(title, {})[name] = bool(prefix)
     for title in ("Server", "ClusterNode"):
         tables[title] |= tables["Node"]
-    del tables["Event"], tables["SimulatedWorld"]  # Their tables are not those of a handle.
+    del tables["ClusterCheck"], tables["ConfiguredHost"], tables["SimulatedWorld"]  # They are no handles.
     return tables
 
 
@@ -116,3 +118,14 @@ async def test_an_asynchronous_server_resets(async_redis_server) -> None:
     async_redis_server.heal()
     await async_redis_server.reset()
     assert async_redis_server.is_up
+
+
+@pytest.mark.parametrize("package", [pyredis_cluster, pyredis_cluster.testing])
+def test_the_exported_exceptions_are_those_that_the_api_raises(package, redis_cluster, tmp_path) -> None:
+    with pytest.raises(package.CommandError):
+        redis_cluster.move_slots([0], to=redis_cluster.replicas[0])
+    (tmp_path / "data.redis").write_text("NOSUCH command")
+    with pytest.raises(package.StartError), Server(load=tmp_path / "data.redis"):
+        pass
+    with pytest.raises(package.DeadlockError), closing(package.SimulatedWorld(1)) as world:
+        world.run(asyncio.Event().wait())
