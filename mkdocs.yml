@@ -8,14 +8,10 @@ exclude_docs: |
   /facts/
   /rule_examples/
 
-# The hooks add a section for each folder.
-nav:
-  - Start:
-      - index.md
-      - getting-started.md
-      - tutorial.md
-      - troubleshooting.md
-      - differences.md
+# The hooks make the navigation from docs/index.md. Only CONTRIBUTING.md leads to the internals.
+not_in_nav: |
+  /architecture.md
+  /internals/
 
 theme:
   name: material

@@ -32,7 +32,7 @@ from pyredis_cluster.testing.handles.remote import RemoteNode
 from pyredis_cluster.testing.simulation.world import ConfiguredHost
 
 _ABOUT = """\
-What tests in Python can call. [The recipes](../tasks/recipes.md) show it in use.
+What tests in Python can call. [The manual](../index.md) shows it in use.
 
 Inside a running event loop, use `async with` and `await`. Elsewhere, use `with`: the same methods then return
 when they are done, without `await`. Fixtures give blocking objects unless their name begins with `async_`.

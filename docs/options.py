@@ -124,13 +124,13 @@ def _pytest() -> Iterator[str]:
         importlib.import_module(name).pytest_addoption(parser)
     yield "## Options of pytest"
     yield (
-        "These belong to [fixed ports](../tasks/coming-from-other-tools.md),"
+        "These belong to [fixed ports](../tasks/connecting.md#a-fixed-port),"
         " [the search for bugs](../tasks/finding-bugs.md), [the cluster check](../tasks/cluster-check.md) and"
         " [the runs with faults](../tasks/faults-at-every-request.md)."
     )
     yield table(("option", "meaning"), parser.options)
     yield "## Options in pytest's ini file"
-    yield "[The recipes](../recipes/set-ups.md#options) have examples."
+    yield "[Fixtures and their options](../tasks/fixtures.md#options) has examples."
     yield table(("option", "meaning"), sorted(parser.ini_options))
 
 

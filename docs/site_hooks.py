@@ -7,27 +7,18 @@ from pathlib import Path
 from typing import Any
 
 DOCS = Path(__file__).resolve().parent
-_LISTS = ("tasks/recipes.md", "index.md", "architecture.md")
-"""The pages that list the others. The navigation has the order of their tables and lists."""
 _LINK = re.compile(r"\[([^\]]+)\]\((\.\./[^)#]*)[^)]*\)")
 
 
 def on_config(config: Any) -> None:
-    """Make the navigation, with a section for each folder, so that no page can be missing from it."""
-    order = [
-        (DOCS / name).parent.joinpath(link).resolve()
-        for name in _LISTS
-        for line in re.findall(r"^[|*] .*", (DOCS / name).read_text("utf-8"), re.MULTILINE)
-        for link in re.findall(r"\]\(([^)#]+)\)", line)
-    ]
-
-    def pages(folder: str) -> list[str]:
-        found = sorted((DOCS / folder).glob("*.md"))
-        found.sort(key=lambda page: order.index(page) if page in order else len(order))
-        return [f"{folder}/{page.name}" for page in found]
-
-    config.nav += [{folder.title(): pages(folder)} for folder in ("tasks", "recipes", "reference")]
-    config.nav += [{"Internals": ["architecture.md", *pages("internals")]}]
+    """Make the navigation from the index: a tab for each of its sections, with the pages that it links."""
+    lists, _, _ = (DOCS / "index.md").read_text("utf-8").partition("\n## What is public")
+    tabs = {}
+    for section in lists.split("\n## ")[1:]:
+        title, _, text = section.partition("\n")
+        tabs[title] = re.findall(r"\]\(([^)#]+)\)", text)
+    tabs["Start"].insert(0, "index.md")
+    config.nav = [{title: pages} for title, pages in tabs.items()]
 
 
 def on_page_markdown(markdown: str, page: Any, **_: object) -> str:

@@ -1,4 +1,4 @@
-"""Links and names of code in the Markdown files lead somewhere, and the index leads to every page."""
+"""Links and names of code in the Markdown files lead somewhere, and every page can be reached."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ PAGES = [
     ROOT / "benchmarks/README.md",
     *sorted(ROOT.glob("tests/*/README.md")),
 ]
+INTERNALS = [ROOT / "docs/architecture.md", *sorted(ROOT.glob("docs/internals/*.md"))]
 PACKAGE = ROOT / "pyredis_cluster"
 FOREIGN_NAMES = re.compile(
     r"test_greeting\.py|demo/.*|.*/NAME/|uuid4|compatibilityMode|micromamba|\w+_cpulist|\w+_SERVER"
@@ -158,8 +159,13 @@ def test_links_lead_somewhere(page: Path) -> None:
     assert broken == []
 
 
-def test_index_leads_to_every_page() -> None:
-    reached = [ROOT / "docs/index.md"]
+def test_index_links_every_page_for_users() -> None:
+    linked = {target for target, _ in links(ROOT / "docs/index.md") if target in MANUAL}
+    assert linked == set(MANUAL) - set(INTERNALS) - {ROOT / "docs/index.md"}
+
+
+def test_contributing_leads_to_every_page_of_the_internals() -> None:
+    reached = [ROOT / "CONTRIBUTING.md"]
     for page in reached:
-        reached += {target for target, _ in links(page) if target in MANUAL and target not in reached}
-    assert sorted(reached) == MANUAL
+        reached += {target for target, _ in links(page) if target in INTERNALS and target not in reached}
+    assert sorted(reached[1:]) == INTERNALS

@@ -23,18 +23,22 @@ ROOT = Path(__file__).parent.parent
 DOCUMENTS = (
     "README.md",
     "docs/getting-started.md",
-    "docs/tasks/coming-from-other-tools.md",
+    "docs/tasks/choosing-a-version.md",
+    "docs/tasks/connecting.md",
+    "docs/tasks/failovers.md",
+    "docs/tasks/faults.md",
+    "docs/tasks/fixtures.md",
     "docs/tasks/maintenance-notifications.md",
-    *sorted(ROOT.glob("docs/recipes/*.md")),
+    "docs/tasks/security.md",
+    "docs/tasks/slots.md",
+    "docs/tasks/starting-with-data.md",
+    "docs/tasks/time.md",
     "docs/reference/search.md",
     "docs/reference/vector-sets.md",
     "docs/reference/json.md",
     "docs/reference/probabilistic-types.md",
     "docs/reference/time-series.md",
-    "docs/tasks/replaying-a-failed-test.md",
-    "docs/tasks/sentinel.md",
     "docs/reference/valkey.md",
-    "docs/tasks/choosing-a-version.md",
 )
 # A code block can begin with a comment that names its file. Code blocks with tests do not need one.
 _FILE = re.compile(r"# (\S+\.py)\n")
