@@ -18,21 +18,14 @@ from pyredis_cluster.cli.cluster_runner import (
 )
 from pyredis_cluster.cli.help_groups import GroupedCommand, Heading, grouped_option
 from pyredis_cluster.cli.run.tool_options import chosen_tool, parse_short_flags, tool_options
-from pyredis_cluster.cli.up.arguments import (
-    AUTO,
-    FIRST_PORT,
-    WITH_DIRECTIVES,
-    check_options,
-    node_options,
-    tell_version,
-    wanted_nodes,
-)
+from pyredis_cluster.cli.up.request.arguments import AUTO, FIRST_PORT, WITH_DIRECTIVES, node_options
+from pyredis_cluster.cli.up.request.reading import check_options, tell_version, wanted_nodes
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
     from pyredis_cluster.admin.tls import TlsOptions
-    from pyredis_cluster.cli.up.home import Choice
+    from pyredis_cluster.cli.up.background.home import Choice
 
 _NEWER_OPTIONS = (
     *("endpoint", "hosted", "load", "load_db", "load_fresh_ttls", "load_skip_errors"),
@@ -128,7 +121,7 @@ def up(
     if not in_background:
         tell_version(context)
     if detach and not in_background:
-        from pyredis_cluster.cli.up import detaching
+        from pyredis_cluster.cli.up.background import detaching
 
         check_options(context)
         for newer in _NEWER_OPTIONS:
@@ -171,7 +164,7 @@ def _choice_options(function: Callable[..., int]) -> Callable[..., int]:
 
 def _choice(argument: str | None, name: str | None, directory: str | None) -> Choice:
     """The detached cluster that the command line means. Raises click.UsageError."""
-    from pyredis_cluster.cli.up.home import Choice
+    from pyredis_cluster.cli.up.background.home import Choice
 
     if sum(each is not None for each in (argument, name, directory)) > 1:
         raise click.UsageError("Give only one of NAME, --name and --dir.")
@@ -189,7 +182,7 @@ def down(argument: str | None, name: str | None, directory: str | None) -> int:
     `up --dir`, its data is saved first, and the exit code is 1 if that fails. The exit code is 0 if no
     cluster is running.
     """
-    from pyredis_cluster.cli.up import detaching
+    from pyredis_cluster.cli.up.background import detaching
 
     return detaching.down(_choice(argument, name, directory))
 
@@ -202,7 +195,7 @@ def logs(argument: str | None, name: str | None, directory: str | None, follow: 
 
     By default, shows the cluster that was started from the current directory.
     """
-    from pyredis_cluster.cli.up.detached_logs import show_logs
+    from pyredis_cluster.cli.up.background.logs import show_logs
 
     show_logs(_choice(argument, name, directory), follow=follow)
     return 0

@@ -21,7 +21,7 @@ import hiredis
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.tls import TlsOptions
 from pyredis_cluster.cli.taken_ports import listening_sockets, open_targets
-from pyredis_cluster.cli.up.login import Login, login_for
+from pyredis_cluster.cli.up.config.login import Login, login_for
 from pyredis_cluster.protocol.command_stream import encode_requests
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
@@ -32,7 +32,7 @@ LIMIT_S: Final = 2.0
 """Seconds that a node may take to connect, and again for each reply."""
 
 _PROGRAM: Final = "pyredis-cluster"
-_NODE_MODULE: Final = "pyredis_cluster.cli.up.node"
+_NODE_MODULE: Final = "pyredis_cluster.cli.up.nodes.process_main"
 _COMMANDS: Final = ("PING", "CLUSTER INFO")
 """Commands that are sent to each node."""
 
@@ -99,14 +99,12 @@ def _access(process_id: int, arguments: Sequence[str]) -> _Access:
     # Imported here, because the check does not need these modules while no server listens yet.
     from pyredis_cluster.cli.commands import up
     from pyredis_cluster.cli.configuration import load_config
-    from pyredis_cluster.cli.up.options import (
-        UpOptions,
-        directives_of,
-        shared_config,
-        with_bind_of_file,
-        with_options_of,
-    )
-    from pyredis_cluster.cli.up.shape import Shape, UpError, remembered
+    from pyredis_cluster.cli.up.config.layers import shared_config
+    from pyredis_cluster.cli.up.directory.last_start import remembered
+    from pyredis_cluster.cli.up.options import UpOptions
+    from pyredis_cluster.cli.up.request.directives import directives_of
+    from pyredis_cluster.cli.up.request.merging import with_bind_of_file, with_options_of
+    from pyredis_cluster.cli.up.shape import Shape, UpError
     from pyredis_cluster.config.bind import client_host
     from pyredis_cluster.config.command_line import parse_command_line
 

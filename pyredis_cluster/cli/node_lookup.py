@@ -13,8 +13,8 @@ from pyredis_cluster.admin.address import Address, address_of
 from pyredis_cluster.admin.errors import UsageError
 from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.tls import TlsOptions
-from pyredis_cluster.cli.up.arguments import FIRST_PORT
-from pyredis_cluster.cli.up.home import Choice, Home, is_valid_name
+from pyredis_cluster.cli.up.background.home import Choice, Home, is_valid_name
+from pyredis_cluster.cli.up.request.arguments import FIRST_PORT
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.cli.urls import split_url
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
@@ -44,7 +44,7 @@ def find_node(words: Sequence[str], given: Credentials) -> tuple[Address, Creden
 
 def find_detached_node(choice: Choice, given: Credentials) -> tuple[Address, Credentials]:
     """Return a node of the chosen detached cluster, and its credentials. Raises UpError if it is not up."""
-    from pyredis_cluster.cli.up.detaching import explaining, not_running
+    from pyredis_cluster.cli.up.background.detaching import explaining, not_running
 
     with explaining():
         home = choice.home()

@@ -18,7 +18,8 @@ from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 _TOOL_LIMIT_S = 3.0
 _OWN_PROGRAMS = ("pyredis-cluster", "pyredis_cluster")
-_NODE_PROGRAM = "pyredis_cluster.cli.up.node"
+_NODE_MODULES = ("pyredis_cluster.cli.up.nodes.process_main", "pyredis_cluster.cli.up.node")
+"""The module that a node of --processes runs, in this release and in earlier ones."""
 _LISTENING = "0A"
 _AIRPLAY_PORTS = (5000, 7000)
 _FIRST_PORT_FOR_ALL = 1024
@@ -154,7 +155,7 @@ def own_program(pid: int) -> Owner | None:
     """This process if it runs `pyredis-cluster`, or else None. For a node of --processes, its parent."""
     parent_pid, words = _parent_and_words(pid)
     program, *arguments = _without_python(words) or [""]
-    if program == _NODE_PROGRAM:
+    if program in _NODE_MODULES:
         return own_program(parent_pid)
     if program not in _OWN_PROGRAMS:
         return None

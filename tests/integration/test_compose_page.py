@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import first_free
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.wire import RawClient
 

@@ -14,8 +14,8 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from pyredis_cluster.cli.up.free_ports import first_free
-from pyredis_cluster.cli.up.home import HOME_VARIABLE
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE
+from pyredis_cluster.cli.up.request.free_ports import first_free
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.slots import key_slot
 from tests.support.program import LIMIT_S, run, started, wait_until

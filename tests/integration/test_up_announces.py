@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from redis.asyncio.cluster import ClusterNode, RedisCluster
 
-from pyredis_cluster.cli.up.free_ports import first_free
+from pyredis_cluster.cli.up.request.free_ports import first_free
 from pyredis_cluster.cli.up.shape import Shape
 from tests.support.program import started
 from tests.support.servers import our_program

@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 import redis
 
-from pyredis_cluster.cli.up import own_ports
-from pyredis_cluster.cli.up.home import HOME_VARIABLE, Home, all_detached
+from pyredis_cluster.cli.up.background import own_ports
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, Home, all_detached
 from tests.support.program import LIMIT_S, started, wait_until
 from tests.support.servers import our_program
 

@@ -19,7 +19,7 @@ from tests.support.servers import Program, our_program
 OURS = our_program()
 ELSEWHERE = """
 import sys
-from pyredis_cluster.cli.up import launch
+from pyredis_cluster.cli.up.nodes import launch
 from pyredis_cluster.cli.main import main
 launch.CAN_FORK = False
 sys.exit(main())

@@ -10,8 +10,8 @@ import pytest
 import redis
 
 from pyredis_cluster.cli.commands import run_subcommand
-from pyredis_cluster.cli.up.free_ports import first_free
-from pyredis_cluster.cli.up.home import all_detached
+from pyredis_cluster.cli.up.background.home import all_detached
+from pyredis_cluster.cli.up.request.free_ports import first_free
 from pyredis_cluster.cli.up.shape import Shape
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 from tests.integration.test_up_detached import call as call

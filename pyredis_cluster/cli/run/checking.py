@@ -13,7 +13,7 @@ from pyredis_cluster.finders.callers import Locate
 from pyredis_cluster.finders.cluster_check.checker import Checker
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.local import LocalFleet
+    from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
 
 async def run_checked(

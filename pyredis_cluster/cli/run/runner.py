@@ -31,7 +31,7 @@ from pyredis_cluster.printable import printable
 from pyredis_cluster.protocol.errors import CommandError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.local import LocalFleet
+    from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
 _OUTPUT_BYTES: Final = 1 << 20
 _OUTPUT_LINES: Final = 10

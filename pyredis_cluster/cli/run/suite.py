@@ -11,10 +11,11 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.run.command import Command, end_as
-from pyredis_cluster.cli.up.free_ports import first_free
+from pyredis_cluster.cli.up.directory.node_directories import plan
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
-from pyredis_cluster.cli.up.options import UpRequest, plan
+from pyredis_cluster.cli.up.options import UpRequest
 from pyredis_cluster.cli.up.report import complain, endpoints_of, not_ready
+from pyredis_cluster.cli.up.request.free_ports import first_free
 from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.deployment.events.timeline import Event
 
@@ -51,7 +52,7 @@ def with_callers(suite: Suite) -> Iterator[tuple[Suite, Locate]]:
 @contextlib.asynccontextmanager
 async def copies_of(suite: Suite, count: int) -> AsyncIterator[list[Suite]]:
     """A context with the same command on `count` further sets of nodes, on free ports. Raises UpError."""
-    from pyredis_cluster.cli.up.local import LocalFleet
+    from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
     first = suite.nodes
     copies = []

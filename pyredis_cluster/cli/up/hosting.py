@@ -4,55 +4,38 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import tempfile
 from collections.abc import Callable, Coroutine, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import run_loop
-from pyredis_cluster.cli.up.load_directory import (
+from pyredis_cluster.cli.up.config.directives import has_secrets
+from pyredis_cluster.cli.up.config.layers import foreign_addresses, node_config
+from pyredis_cluster.cli.up.config.sentinels import rename_master
+from pyredis_cluster.cli.up.directory.initial_data import (
     finish_load,
-    is_new,
-    loading_into,
-    undo_unfinished_load,
-    unused_dump_notes,
 )
-from pyredis_cluster.cli.up.options import (
-    NodePlan,
-    UpOptions,
-    UpRequest,
-    foreign_addresses,
-    has_secrets,
-    node_config,
-    plan,
-    require_possible,
-    require_same_data,
-    shared_config,
-    this_start,
-    with_bind_of_file,
-    with_options_of,
-    without_refused,
-)
-from pyredis_cluster.cli.up.report import complain, notes_of
-from pyredis_cluster.cli.up.saved_nodes import begin_first_start, end_first_start, saved_nodes
-from pyredis_cluster.cli.up.scratch import scratch_directory
-from pyredis_cluster.cli.up.sentinel_backup import (
+from pyredis_cluster.cli.up.directory.last_start import LastStart, remember, remembered
+from pyredis_cluster.cli.up.directory.node_directories import plan
+from pyredis_cluster.cli.up.directory.saved_nodes import begin_first_start, end_first_start, saved_nodes
+from pyredis_cluster.cli.up.directory.sentinel_backup import (
     backing_up_sentinels,
     discard_sentinel_backup,
-    restore_sentinels,
 )
-from pyredis_cluster.cli.up.sentinels import rename_master
-from pyredis_cluster.cli.up.shape import LastStart, UpError, remember, remembered
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, UpRequest
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.cli.up.request.notes import notes_of
+from pyredis_cluster.cli.up.request.settling import Settled, settle_options
+from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.config.bind import client_host
 from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.server.storage.installation import follow_installation
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.fleet import Fleet
+    from pyredis_cluster.cli.up.nodes.fleet import Fleet
 
 _PROBE_BYTES = 1 << 16
-
 MakeFleet = Callable[[asyncio.AbstractEventLoop], "Fleet"]
 Launch = Callable[[UpOptions, Sequence[NodePlan]], MakeFleet]
 
@@ -115,47 +98,23 @@ def with_nodes(wanted: UpRequest, use: Callable[[Nodes], Coroutine[None, None, i
 
     Returns the exit code that `use` returns, or 1 after printing an UpError or OSError.
     """
-    options = wanted.options
     # This imports the modules that the nodes need. It comes first: if an import fails, there is nothing to
     # clean up yet.
     launch = _processes() if wanted.processes else _here()
     follow_installation()
     try:
-        options, unloaded = _with_files_to_load(options)
-        if options.directory is not None:
-            restore_sentinels(options.directory)
-        last = remembered(options.directory)
-        dropped: list[str] = []
-        if last is not None:
-            options, dropped = without_refused(
-                last, with_options_of(last, options, wanted.given), options.directives
-            )
-        for note in dropped:
-            complain(note)
-        chosen, options = options, with_bind_of_file(options)
-        with contextlib.ExitStack() as stack:
-            stack.enter_context(loading_into(options))
-            directory = stack.enter_context(_directory(options.directory))
-            if options.tls:
-                options = _with_certificates(options, directory)
-            config = shared_config(options)
-            require_possible(options, config)
-            start = this_start(chosen, options.host, config)
-            if last is None:
-                plans, left_out = plan(options, directory), list[str]()
-                begin_first_start(directory, plans, config.text("cluster-config-file"))
-            else:
-                require_same_data(last, options, config)
-                ports, left_out = saved_nodes(options, directory, config)
-                plans = plan(options, directory, ports)
-                if start != last:
-                    stack.enter_context(backing_up_sentinels(directory, plans))
-                _update_files(last, options, plans)
-            notes = left_out + notes_of(options, config, last)
+        with settle_options(wanted) as settled, _prepare_files(settled) as (plans, left_out):
+            options = settled.options
+            notes = left_out + notes_of(options, settled.config, settled.last_start)
             make_fleet = launch(options, plans)
-            return run_loop(
-                lambda loop: use(Nodes(make_fleet(loop), options, directory, notes, start, unloaded))
-            )
+
+            def run(loop: asyncio.AbstractEventLoop) -> Coroutine[None, None, int]:
+                fleet = make_fleet(loop)
+                return use(
+                    Nodes(fleet, options, settled.directory, notes, settled.to_remember, settled.unloaded)
+                )
+
+            return run_loop(run)
     except UpError as error:
         complain(str(error))
     except OSError as error:
@@ -163,60 +122,33 @@ def with_nodes(wanted: UpRequest, use: Callable[[Nodes], Coroutine[None, None, i
     return 1
 
 
-def _with_files_to_load(options: UpOptions) -> tuple[UpOptions, list[str]]:
-    """The options without --load if the nodes have data, and the notes on files that are not loaded."""
-    if options.directory is not None:
-        undo_unfinished_load(options.directory)
-    if not options.load:
-        return options, unused_dump_notes(options)
-    if is_new(options):
-        return options, []
-    note = f"Not loaded, as {options.directory} has the data of an earlier start: {', '.join(options.load)}."
-    return replace(options, load=()), [note]
-
-
 @contextlib.contextmanager
-def _directory(wanted: str | None) -> Iterator[str]:
-    if wanted is not None:
-        os.makedirs(wanted, exist_ok=True)
-        yield os.path.abspath(wanted)
+def _prepare_files(settled: Settled) -> Iterator[tuple[list[NodePlan], list[str]]]:
+    """Create or update the nodes' files. Yield their plans, and a note for each node that is left out."""
+    options, directory, last = settled.options, settled.directory, settled.last_start
+    if last is None:
+        plans = plan(options, directory)
+        begin_first_start(directory, plans, settled.config.text("cluster-config-file"))
+        yield plans, []
         return
-    with scratch_directory() as directory:
-        yield directory
-
-
-def _with_certificates(options: UpOptions, directory: str) -> UpOptions:
-    """The options with certificates in `directory`, which are created if they are missing.
-
-    Raises UpError.
-    """
-    from pyredis_cluster.server.tls.certificates import (
-        MissingLibraryError,
-        certificates_in,
-        create_certificates,
-    )
-
-    home = os.path.join(directory, "tls")
-    if not all(os.path.exists(path) for path in certificates_in(home)):
-        os.makedirs(home, exist_ok=True)
-        names = [address.removeprefix("-") for address in options.addresses]
-        names = [name for name in (*names, options.host, options.announce) if name and "*" not in name]
-        try:
-            create_certificates(home, names)
-        except MissingLibraryError as error:
-            raise UpError(f"--tls: {error}") from None
-    return replace(options, certificates=home)
+    ports, left_out = saved_nodes(options, directory, settled.config)
+    plans = plan(options, directory, ports)
+    with contextlib.ExitStack() as stack:
+        if settled.to_remember != last:
+            stack.enter_context(backing_up_sentinels(directory, plans))
+        _update_files(last, options, plans)
+        yield plans, left_out
 
 
 def _here() -> Launch:
-    from pyredis_cluster.cli.up.local import LocalFleet
+    from pyredis_cluster.cli.up.nodes.local import LocalFleet
 
     return lambda options, plans: lambda loop: LocalFleet(loop, options, plans)
 
 
 def _processes() -> Launch:
-    from pyredis_cluster.cli.up.launch import import_all, launch_all
-    from pyredis_cluster.cli.up.processes import ProcessFleet
+    from pyredis_cluster.cli.up.nodes.launch import import_all, launch_all
+    from pyredis_cluster.cli.up.nodes.processes import ProcessFleet
 
     def launch(options: UpOptions, plans: Sequence[NodePlan]) -> MakeFleet:
         launched = launch_all(
@@ -243,7 +175,7 @@ def _mark_old_files(options: UpOptions, plans: Sequence[NodePlan]) -> None:
 
     Directories from older versions of `up` lack this file.
     """
-    from pyredis_cluster.cli.up.data import mark_old_aof
+    from pyredis_cluster.cli.up.nodes.up_server import mark_old_aof
 
     for node in plans:
         if not node.is_sentinel:
@@ -293,7 +225,7 @@ def _explained(failure: str, options: UpOptions, directory: str) -> str:
     """The message for a failed start: the ports that are taken, or `failure` if all ports are free."""
     # Imported here, because only a failed start needs it.
     from pyredis_cluster.cli.taken_ports import describe_taken, taken
-    from pyredis_cluster.cli.up.own_ports import describe_own
+    from pyredis_cluster.cli.up.background.own_ports import describe_own
 
     shape = options.shape
     for host in [client_host([address]) for address in options.addresses]:

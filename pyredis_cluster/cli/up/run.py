@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pyredis_cluster.cli.parent import watch_parent
 from pyredis_cluster.cli.signals import handle_ending_signals
-from pyredis_cluster.cli.up.detaching import down_command
-from pyredis_cluster.cli.up.home import POLL_S, Detached, Home
+from pyredis_cluster.cli.up.background.detaching import down_command
+from pyredis_cluster.cli.up.background.home import POLL_S, Detached, Home
 from pyredis_cluster.cli.up.hosting import Nodes, with_nodes
 from pyredis_cluster.cli.up.options import UpOptions, UpRequest
 from pyredis_cluster.cli.up.report import complain, is_watched, json_line, table
@@ -21,7 +21,7 @@ from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.printable import printable
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.fleet import Fleet
+    from pyredis_cluster.cli.up.nodes.fleet import Fleet
 
 
 def bring_up(options: UpOptions, *, as_json: bool, processes: bool, given: Collection[str] = ()) -> int:

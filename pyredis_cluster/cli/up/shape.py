@@ -1,16 +1,12 @@
-"""The node counts and ports of `pyredis-cluster up`, and the options stored in `--dir` between starts."""
+"""The node counts and ports of `pyredis-cluster up`, and the options for its sentinels."""
 
 from __future__ import annotations
 
-import json
-import os
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
-from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
-from pyredis_cluster.server.storage.files import WRITE, rename
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.endpoint import OldConnections
@@ -19,10 +15,6 @@ if TYPE_CHECKING:
 MASTER_NAME = "mymaster"
 DOWN_AFTER_MS = 5000
 """How long a primary may be silent by default before the sentinels or the endpoint replace it."""
-
-LAST_START_FILE = "cluster.json"
-_ENCODING = "latin-1"
-"""The encoding of directives in JSON: they are bytes, and latin-1 has a character for every byte."""
 
 
 class UpError(Exception):
@@ -116,105 +108,6 @@ class Monitoring:
     quorum: int | None = None
     down_after_ms: int | None = None
     sentinel_password: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class LastStart:
-    """The options of the last successful start with a directory.
-
-    `host` is the address that the nodes use for each other. It is empty if the last start was by an
-    older version of `up`, which stored only the `Shape`. `data_files` has the directives that name data
-    files, with their values.
-    """
-
-    shape: Shape
-    host: str = ""
-    bind: tuple[str, ...] = ()
-    announce: str = ""
-    announce_port: int = 0
-    config_file: str | None = None
-    directives: bytes = b""
-    data_files: Mapping[str, str] = field(default_factory=dict)
-    tls: bool = False
-    monitoring: Monitoring = Monitoring()
-
-
-def remembered(directory: str | None) -> LastStart | None:
-    """Read the options of the last start from a directory; None for a new directory. Raises UpError."""
-    if directory is None:
-        return None
-    path = os.path.join(directory, LAST_START_FILE)
-    try:
-        # Read as bytes, because `json` then detects the encoding.
-        with open(path, "rb") as file:
-            return _from_json(json.load(file))
-    except (FileNotFoundError, NotADirectoryError):
-        return None
-    except OSError as error:
-        raise UpError(f"{path}: {error.strerror}") from None
-    except (ValueError, KeyError, TypeError, AttributeError):
-        raise UpError(f"{path} does not say what nodes there are; it was not written by `up`.") from None
-
-
-def _from_json(found: Any) -> LastStart:
-    primaries, replicas, sentinels, port = map(
-        int, itemgetter("primaries", "replicas", "sentinels", "port")(found)
-    )
-    standalone = bool(found.get("standalone"))
-    shape = Shape(
-        primaries,
-        replicas,
-        sentinels,
-        port,
-        standalone,
-        found.get("endpoint"),
-        found.get("hosted"),
-        found.get("sentinel_port"),
-        found.get("cluster_port"),
-    )
-    options = dict(found.get("options", {}))
-    if options:
-        options["bind"] = tuple(options["bind"])
-        options["directives"] = options["directives"].encode(_ENCODING)
-        options["monitoring"] = Monitoring(**options.get("monitoring", {}))
-    return LastStart(shape, **options)
-
-
-def remember(directory: str | None, start: LastStart) -> None:
-    """Save the options `start` in `directory`; do nothing if that is None. Raises OSError."""
-    if directory is None:
-        return
-    options = asdict(start)
-    shape = options.pop("shape")
-    options["directives"] = start.directives.decode(_ENCODING)
-    path = os.path.join(directory, LAST_START_FILE)
-    # The directives may contain passwords.
-    write_privately(path, json.dumps(shape | {"options": options}) + "\n")
-
-
-def write_privately(path: str, text: str) -> None:
-    """Replace a file atomically by one that only its owner can read. Raises OSError."""
-    with open(os.open(f"{path}.new", WRITE | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-        file.write(text.encode("utf-8", "surrogateescape"))
-    rename(f"{path}.new", path)
-
-
-def as_before(shape: Shape, before: Shape, given: Collection[str]) -> Shape:
-    """Check the requested node counts and port (`shape`) against the last start, and return `before`.
-
-    `before` has the values of that start. Only the options named in `given`, which were set on the command
-    line, are compared. Raises UpError if one differs.
-    """
-    for name in sorted(given):
-        if getattr(shape, name) != getattr(before, name):
-            value = getattr(before, name)
-            option = option_name(name)
-            how = f"without {option}" if value is None or value is False else f"with {option} {value}"
-            raise UpError(
-                f"The directory holds nodes that were started {how}: leave {option} out, or give"
-                " another --dir."
-            )
-    return before
 
 
 def option_name(field_name: str) -> str:

@@ -8,7 +8,7 @@ from pyredis_cluster.admin.link import Credentials
 from pyredis_cluster.admin.status_drawing import Span
 from pyredis_cluster.cli import status
 from pyredis_cluster.cli.terminal import Terminal
-from pyredis_cluster.cli.up.logs import Lines
+from pyredis_cluster.cli.up.nodes.logs import Lines
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.printable import printable
 

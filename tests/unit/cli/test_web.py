@@ -82,11 +82,11 @@ async def opened(watched: WatchedNodes) -> AsyncIterator[Page]:
 
 def test_without_the_option_no_web_server_is_imported() -> None:
     modules = "pyredis_cluster.cli.commands, pyredis_cluster.cli.status, pyredis_cluster.cli.up.run"
-    program = f"import sys, {modules}, pyredis_cluster.cli.up.local; print(*sys.modules)"
+    program = f"import sys, {modules}, pyredis_cluster.cli.up.nodes.local; print(*sys.modules)"
     loaded = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
     ).stdout
-    assert "cli.up.local" in loaded
+    assert "cli.up.nodes.local" in loaded
     assert "h11" not in loaded
     assert "cli.web" not in loaded
 

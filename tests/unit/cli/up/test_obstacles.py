@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyredis_cluster.cli.up.obstacles import NotReadyError, StartWatch, Status
-from pyredis_cluster.cli.up.progress import StartProgress, Work
+from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartWatch, Status
+from pyredis_cluster.cli.up.nodes.progress import StartProgress, Work
 
 
 def lines_of(statuses):

@@ -7,19 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from pyredis_cluster.cli.up.login import CLIENTS, login_for, password_of
-from pyredis_cluster.cli.up.options import (
-    NodePlan,
-    UpOptions,
-    directives_of,
-    node_config,
-    plan,
-    sentinel_lines,
-    with_bind_of_file,
-    with_options_of,
-)
-from pyredis_cluster.cli.up.sentinels import found_group
-from pyredis_cluster.cli.up.shape import LastStart, Shape, UpError, as_before, remember, remembered
+from pyredis_cluster.cli.up.config.layers import node_config, sentinel_lines
+from pyredis_cluster.cli.up.config.login import CLIENTS, login_for, password_of
+from pyredis_cluster.cli.up.config.sentinels import found_group
+from pyredis_cluster.cli.up.directory.last_start import LastStart, as_before, remember, remembered
+from pyredis_cluster.cli.up.directory.node_directories import plan
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions
+from pyredis_cluster.cli.up.request.directives import directives_of
+from pyredis_cluster.cli.up.request.merging import with_bind_of_file, with_options_of
+from pyredis_cluster.cli.up.shape import Shape, UpError
 from pyredis_cluster.config.directive import Directive
 from pyredis_cluster.config.directives import DIRECTIVES
 from pyredis_cluster.config.kinds import Choice, Number, YesNo

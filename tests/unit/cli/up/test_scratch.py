@@ -3,7 +3,7 @@
 import tempfile
 from pathlib import Path
 
-from pyredis_cluster.cli.up.scratch import scratch_directory
+from pyredis_cluster.cli.up.directory.scratch import scratch_directory
 
 
 def test_only_directories_without_an_owner_are_deleted(tmp_path, monkeypatch):

@@ -2,7 +2,7 @@
 
 On Linux they are forks of this process, which has imported all modules that a node needs. So they start
 faster and share the memory of the program. On other systems each is started as a new program. Either way they
-run `node.py`.
+run `process_main.py`.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ CAN_FORK = sys.platform == "linux"
 def import_all() -> None:
     """Import the modules that nodes need, so that the processes forked later share them."""
     if CAN_FORK:
-        import pyredis_cluster.cli.up.node
+        import pyredis_cluster.cli.up.nodes.process_main
         import pyredis_cluster.server.cluster.driver  # noqa: F401
 
 
 def launch_all(names: Sequence[str], *, has_secrets: bool = False) -> list[Launched]:
-    """For each name, start a process that runs `node.py`. `ps` and similar tools show it under this name.
+    """Start a node process for each name. `ps` and similar tools show it under this name.
 
     `has_secrets` tells that the arguments of this program contain a password. Forks would show them, too.
     Only allowed while there are no threads and no event loop. Raises OSError.
@@ -73,18 +73,18 @@ def start_background_process(
     # Without -P, a file of the user's project, such as `redis.py`, would hide the module of that name.
     safe_path = ["-P"]
     with contextlib.suppress(FileNotFoundError):  # The working directory was deleted.
-        if Path(__file__).resolve().parents[3] == Path.cwd():
+        if Path(__file__).resolve().parents[4] == Path.cwd():
             safe_path = []
     return subprocess.Popen([python, *safe_path, "-m", module, *arguments], **streams, **options)
 
 
 def spawn(name: str) -> Launched:
-    """Start a process that runs `node.py`, as a new program. Raises OSError."""
+    """Start a process that runs `process_main.py`, as a new program. Raises OSError."""
     from pyredis_cluster.deployment.processes.node import Launched
 
     # Do not let Ctrl-C reach the nodes: the process that started them handles it, and ends them in order.
     process = start_background_process(
-        "pyredis_cluster.cli.up.node", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        "pyredis_cluster.cli.up.nodes.process_main", [name], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     )
     assert process.stdin is not None
     assert process.stdout is not None
@@ -123,7 +123,7 @@ def _be_node(name: str, requests: tuple[int, int], answers: tuple[int, int]) -> 
         for fd in (*requests, *answers):
             os.close(fd)
         _call_process(name)
-        from pyredis_cluster.cli.up.node import main
+        from pyredis_cluster.cli.up.nodes.process_main import main
 
         code = main()
     except BaseException:

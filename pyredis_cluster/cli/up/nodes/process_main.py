@@ -12,9 +12,9 @@ import sys
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.redis_server import handle_signals, limit_clients, own_process, run_loop
-from pyredis_cluster.cli.up.data import UpServer
-from pyredis_cluster.cli.up.fleet import Fleet
-from pyredis_cluster.cli.up.member import UpNode
+from pyredis_cluster.cli.up.nodes.fleet import Fleet
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.events.timeline import Timeline

@@ -11,7 +11,7 @@ from pyredis_cluster.cli.up.options import READY_S
 from pyredis_cluster.cli.up.shape import UpError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.cli.up.progress import StartProgress, Work
+    from pyredis_cluster.cli.up.nodes.progress import StartProgress, Work
     from pyredis_cluster.server.server import Server
 
 _POLL_S = 0.1

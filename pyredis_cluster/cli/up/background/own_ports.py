@@ -7,9 +7,9 @@ from collections.abc import Iterable, Sequence
 from urllib.parse import urlsplit
 
 from pyredis_cluster.cli.taken_ports import own_program, owner_of
-from pyredis_cluster.cli.up.detaching import down_command
-from pyredis_cluster.cli.up.home import Detached, all_detached
-from pyredis_cluster.cli.up.options import BUS_PORT_OFFSET
+from pyredis_cluster.cli.up.background.detaching import down_command
+from pyredis_cluster.cli.up.background.home import Detached, all_detached
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
 
 
 def describe_own(ports: Iterable[int]) -> tuple[list[str], list[int]]:

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from pyredis_cluster.cli.up.config.sentinels import saved_primary
 from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
-from pyredis_cluster.cli.up.sentinels import saved_primary
 from pyredis_cluster.server.storage.files import exists
 
 if TYPE_CHECKING:

@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 from pyredis_cluster.cli.garbage_collection import ShortCollections
 from pyredis_cluster.cli.preload import preload_soon
 from pyredis_cluster.cli.redis_server import limit_clients
-from pyredis_cluster.cli.up.data import UpServer
-from pyredis_cluster.cli.up.fleet import Fleet
-from pyredis_cluster.cli.up.member import UpNode
-from pyredis_cluster.cli.up.options import NodePlan, UpOptions, node_config
-from pyredis_cluster.cli.up.sentinels import found_group
+from pyredis_cluster.cli.up.config.layers import node_config
+from pyredis_cluster.cli.up.config.sentinels import found_group
+from pyredis_cluster.cli.up.nodes.fleet import Fleet
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.nodes.up_server import UpServer
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions
 from pyredis_cluster.deployment.control.requests import Requests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.waiting import at_once

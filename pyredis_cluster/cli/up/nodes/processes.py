@@ -1,4 +1,4 @@
-"""Runs the nodes of `pyredis-cluster up --processes`, each in a process of its own (see `node.py`)."""
+"""Runs the nodes of `pyredis-cluster up --processes`, each in a process of its own."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.cli.up.fleet import Fleet
-from pyredis_cluster.cli.up.launch import spawn
+from pyredis_cluster.cli.up.nodes.fleet import Fleet
+from pyredis_cluster.cli.up.nodes.launch import spawn
 from pyredis_cluster.cli.up.options import after_move
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.deployment.events.timeline import Timeline

@@ -13,10 +13,11 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from pyredis_cluster.cli.exit_codes import NOT_READY
-from pyredis_cluster.cli.up.home import HOME_VARIABLE, POLL_S, Choice, Detached, Home, all_detached
-from pyredis_cluster.cli.up.launch import start_background_process
+from pyredis_cluster.cli.up.background.home import HOME_VARIABLE, POLL_S, Choice, Detached, Home, all_detached
+from pyredis_cluster.cli.up.nodes.launch import start_background_process
+from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import complain, is_watched
-from pyredis_cluster.cli.up.shape import UpError, write_privately
+from pyredis_cluster.cli.up.shape import UpError
 
 _ANSWER_S: Final = 30.0
 """How long a cluster may take to notice that it is asked to end. Saving its data may then take any time."""

@@ -6,8 +6,8 @@ import os
 import time
 from pathlib import Path
 
-from pyredis_cluster.cli.up.detaching import explaining, not_running
-from pyredis_cluster.cli.up.home import POLL_S, Choice
+from pyredis_cluster.cli.up.background.detaching import explaining, not_running
+from pyredis_cluster.cli.up.background.home import POLL_S, Choice
 from pyredis_cluster.cli.up.options import LOG_FILE
 from pyredis_cluster.cli.up.report import complain
 from pyredis_cluster.cli.up.shape import UpError

@@ -14,13 +14,15 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from pyredis_cluster.cli.up.member import UpNode
-from pyredis_cluster.cli.up.obstacles import NotReadyError, StartWatch, Status
-from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions, node_config
-from pyredis_cluster.cli.up.progress import StartProgress, StopProgress
+from pyredis_cluster.cli.up.config.layers import node_config
+from pyredis_cluster.cli.up.config.sentinels import found_group
+from pyredis_cluster.cli.up.nodes.obstacles import NotReadyError, StartWatch, Status
+from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
+from pyredis_cluster.cli.up.options import HIGHEST_PORT, NodePlan, UpOptions
+from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving
-from pyredis_cluster.cli.up.sentinels import found_group
-from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
+from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.deployment.control.operations import Operations
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import is_replica
@@ -162,7 +164,7 @@ class Fleet(NodeHost[Any]):
             for node in self.deployment.nodes:  # No later start will load the files again.
                 await node.call(UpNode.save_initial_data)
         if self.is_kept and self.options.shape.is_cluster:
-            from pyredis_cluster.cli.up.moved_keys import review_moved_keys
+            from pyredis_cluster.cli.up.nodes.moved_keys import review_moved_keys
 
             self.dropped_notes = await review_moved_keys(self.deployment.running)
         self.timeline.begin()
@@ -193,7 +195,7 @@ class Fleet(NodeHost[Any]):
         nodes = self.deployment.running
         self.reports = [await node.call(UpNode.report) for node in nodes]
         if self.is_kept:
-            from pyredis_cluster.cli.up.completeness import completeness_of
+            from pyredis_cluster.cli.up.nodes.completeness import completeness_of
 
             self.problems, self.notes = await completeness_of(nodes)
 

@@ -17,7 +17,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.cli.up.own_file import only_changes
+from pyredis_cluster.cli.up.config.own_file import only_changes
 from pyredis_cluster.config.config import ApplyError
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.server import Server

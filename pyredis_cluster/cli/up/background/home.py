@@ -24,7 +24,8 @@ from typing import Any, Final
 
 import click
 
-from pyredis_cluster.cli.up.shape import UpError, write_privately
+from pyredis_cluster.cli.up.private_file import write_privately
+from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
 HOME_VARIABLE: Final = "PYREDIS_CLUSTER_HOME"

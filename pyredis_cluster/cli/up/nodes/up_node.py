@@ -8,20 +8,14 @@ import shutil
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.cli.up.data import UpServer
-from pyredis_cluster.cli.up.logs import Lines, RecentWarnings, start_log
-from pyredis_cluster.cli.up.obstacles import Status, obstacle_of
-from pyredis_cluster.cli.up.options import (
-    NodePlan,
-    UpOptions,
-    after_move,
-    inherited_config,
-    node_config,
-    profile_of,
-)
-from pyredis_cluster.cli.up.progress import work_of
+from pyredis_cluster.cli.up.config.layers import inherited_config, node_config, profile_of
+from pyredis_cluster.cli.up.config.sentinels import sentinel_config
+from pyredis_cluster.cli.up.nodes.logs import Lines, RecentWarnings, start_log
+from pyredis_cluster.cli.up.nodes.obstacles import Status, obstacle_of
+from pyredis_cluster.cli.up.nodes.progress import work_of
+from pyredis_cluster.cli.up.nodes.up_server import UpServer
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions, after_move
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save, not_saved, report_of
-from pyredis_cluster.cli.up.sentinels import sentinel_config
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.readiness import are_serving, state_of
 from pyredis_cluster.server.errors import StartError
@@ -196,7 +190,7 @@ def _protect_saved_keys(server: UpServer) -> None:
     server.replication_roles.on_promotion.append(save_soon)
     if server.config.flag("cluster-enabled"):
         # Imported here, because only a cluster with --dir needs it.
-        from pyredis_cluster.cli.up.moved_keys import protect_moved_keys
+        from pyredis_cluster.cli.up.nodes.moved_keys import protect_moved_keys
 
         protect_moved_keys(server)
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from pyredis_cluster.cli.up.member import UpNode
-from pyredis_cluster.cli.up.obstacles import hindered_text
+from pyredis_cluster.cli.up.nodes.obstacles import hindered_text
+from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.deployment.node import driver_of
 from pyredis_cluster.deployment.readiness import are_serving, members_among, states_of
 from pyredis_cluster.deployment.surveying import facts_of_member, troubles

@@ -11,8 +11,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from pyredis_cluster.cli.up.directory.last_start import LAST_START_FILE
 from pyredis_cluster.cli.up.options import NodePlan
-from pyredis_cluster.cli.up.shape import LAST_START_FILE, write_privately
+from pyredis_cluster.cli.up.private_file import write_privately
 from pyredis_cluster.server.storage.files import exists
 
 _BACKUP: Final = "sentinels-before-start.json"

@@ -9,9 +9,11 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
+from pyredis_cluster.cli.up.directory.last_start import remembered
+from pyredis_cluster.cli.up.directory.saved_nodes import end_first_start
 from pyredis_cluster.cli.up.options import UpOptions
-from pyredis_cluster.cli.up.saved_nodes import end_first_start
-from pyredis_cluster.cli.up.shape import UpError, remembered, write_privately
+from pyredis_cluster.cli.up.private_file import write_privately
+from pyredis_cluster.cli.up.shape import UpError
 from pyredis_cluster.server.storage.locked_file import SystemLockedFile
 
 _MARK: Final = "load-is-unfinished"

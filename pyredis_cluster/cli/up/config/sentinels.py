@@ -13,17 +13,12 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.cli.configuration import load_config
-from pyredis_cluster.cli.up.login import SENTINELS, Login, login_after_rewrite
-from pyredis_cluster.cli.up.options import (
-    NodePlan,
-    RefusedLineError,
-    UpOptions,
-    fixed_lines,
-    inherited_config,
-    node_config,
-    sentinel_lines,
-)
-from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError, write_privately
+from pyredis_cluster.cli.up.config.directives import RefusedLineError
+from pyredis_cluster.cli.up.config.layers import fixed_lines, inherited_config, node_config, sentinel_lines
+from pyredis_cluster.cli.up.config.login import SENTINELS, Login, login_after_rewrite
+from pyredis_cluster.cli.up.options import NodePlan, UpOptions
+from pyredis_cluster.cli.up.private_file import write_privately
+from pyredis_cluster.cli.up.shape import DOWN_AFTER_MS, UpError
 from pyredis_cluster.config.command_line import CommandLine
 from pyredis_cluster.config.errors import ConfigFileError
 from pyredis_cluster.config.plain_text import as_utf8

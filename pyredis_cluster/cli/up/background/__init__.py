@@ -1,0 +1,1 @@
+"""Detached clusters: `up --detach`, `down` and `logs`."""

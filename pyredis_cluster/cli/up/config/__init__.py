@@ -1,0 +1,1 @@
+"""Builds the configuration of each server and sentinel from the options."""

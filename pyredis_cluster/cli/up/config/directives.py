@@ -1,0 +1,76 @@
+"""The directives that `up` treats specially, and its messages about refused configuration lines."""
+
+from __future__ import annotations
+
+from pyredis_cluster.cli.up.options import (
+    UpOptions,
+)
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.config.directives import find
+from pyredis_cluster.config.loader import ConfigFileError, SourceLine
+from pyredis_cluster.protocol.words import split_words
+
+SET_BY_UP = frozenset(
+    [
+        "port",
+        "bind",
+        "dir",
+        "tls-port",
+        "unixsocket",
+        "unixsocketperm",
+        "cluster-enabled",
+        "cluster-port",
+        "cluster-announce-port",
+        "cluster-announce-tls-port",
+        "cluster-announce-bus-port",
+        "replica-announce-port",
+        "replicaof",
+        "slaveof",
+        "daemonize",
+        "supervised",
+        "pidfile",
+        "logfile",
+    ]
+)
+"""Directives that users cannot set, because each node needs its own value or `up` sets them itself."""
+
+DATA_FILES = ("dbfilename", "appendfilename", "appenddirname", "cluster-config-file")
+"""Directives that name a node's data files. If these names change, a node does not find its old data."""
+
+VERSION_DIRECTIVES = frozenset(("redis-version", "valkey-version"))
+
+
+class RefusedLineError(UpError):
+    """The configuration is refused. `text` is the line that is the cause; empty if there is none."""
+
+    def __init__(self, error: ConfigFileError) -> None:
+        super().__init__(explain_config_error(error))
+        self.text = error.line.text if error.line is not None else b""
+
+
+def has_secrets(options: UpOptions) -> bool:
+    """Whether the options contain a password."""
+    if options.monitoring.sentinel_password:
+        return True
+    names = map(directive_name, options.directives.split(b"\n"))
+    return any(name.endswith(("pass", "auth")) for name in names)
+
+
+def directive_name(line: bytes) -> str:
+    name = (split_words(line) or [b""])[0]
+    directive = find(name)
+    return directive.name if directive is not None else name.decode("utf-8", "replace")
+
+
+def explain_config_error(error: ConfigFileError) -> str:
+    if error.line is None:
+        return error.reason
+    reason = f"{error.reason}. {error.hint}" if error.hint else error.reason
+    return f"{describe_line(error.line)}: {reason}"
+
+
+def describe_line(line: SourceLine) -> str:
+    text = line.text.decode("utf-8", "replace")
+    if line.source == "the command line":
+        return f"--{text}"
+    return f"{line.source.removeprefix('file ')}, line {line.number}: {text}"

@@ -1,0 +1,294 @@
+"""Builds the configuration of a node in layers, each of which overrides the ones before it.
+
+1. The defaults of `up`.
+2. The user's `--config` file.
+3. The node's own redis.conf.
+4. The directives on the command line.
+5. The directives that `up` sets itself.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cli.configuration import load_config
+from pyredis_cluster.cli.up.config.directives import (
+    SET_BY_UP,
+    VERSION_DIRECTIVES,
+    RefusedLineError,
+    describe_line,
+    directive_name,
+)
+from pyredis_cluster.cli.up.config.files import current_directory, locate_files, share_files
+from pyredis_cluster.cli.up.config.login import REPLICAS, login_for, with_acl_file
+from pyredis_cluster.cli.up.config.own_file import has_only_changes
+from pyredis_cluster.cli.up.options import (
+    NodePlan,
+    UpOptions,
+)
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.config.bind import ALL_ADDRESSES
+from pyredis_cluster.config.command_line import CommandLine
+from pyredis_cluster.config.directives import SECTIONS, names_of
+from pyredis_cluster.config.loader import ConfigFileError, ConfigFileUnreadableError
+from pyredis_cluster.protocol.words import quote_word
+from pyredis_cluster.server.storage.files import exists
+from pyredis_cluster.server.tls.certificates import certificates_in
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+    from pyredis_cluster.deployment.profiles.profile import Profile
+
+_NO_PRIMARY = b"replicaof no one"
+_PORTS = (
+    "cluster-port",
+    "cluster-announce-port",
+    "cluster-announce-tls-port",
+    "cluster-announce-bus-port",
+    "replica-announce-port",
+)
+"""Ports that follow from the node's own port if they are 0."""
+
+_SENTINEL_SECTIONS = ("Network", "Clients", "General", "TLS")
+"""Sections of directives that also apply to sentinels, which have no data, and their own password."""
+
+_OTHERS_FOR_SENTINELS = (
+    "cluster-announce-to-clients",
+    "extended-redis-compatibility",
+    "log-format",
+    "log-timestamp-format",
+)
+
+
+def shared_config(options: UpOptions) -> Config:
+    """The configuration that all nodes have in common. Raises UpError for the first wrong line."""
+    mode = b"cluster-enabled yes" if options.shape.is_cluster else b""
+    config = _load(options, None, b"\n".join([options.directives, _NO_PRIMARY, mode]))
+    locate_files(config, options.config_file)
+    return config
+
+
+def profile_of(options: UpOptions) -> Profile | None:
+    """The profile of --hosted, or else of --check-for, with the user's choice of version. Raises UpError."""
+    profile = replace(options.shape, hosted=options.shape.hosted or options.check_for or None).profile()
+    if profile is None:
+        return None
+    try:
+        config = _load(options, None, _version_lines(options), defaults=b"")
+    except RefusedLineError:  # The file may need the profile's version. If not, it is refused again later.
+        return profile
+    return profile.beside({name: config.text(name) for name in VERSION_DIRECTIVES if config.is_set(name)})
+
+
+def _version_lines(options: UpOptions) -> bytes:
+    return b"\n".join(
+        line for line in options.directives.split(b"\n") if directive_name(line) in VERSION_DIRECTIVES
+    )
+
+
+def _lines(settings: dict[str, str]) -> bytes:
+    return b"\n".join(
+        b"%b %b" % (name.encode(), quote_word(text.encode())) for name, text in settings.items()
+    )
+
+
+def ignored_names(options: UpOptions) -> list[str]:
+    """Directives of the configuration file that `up` sets itself, sorted. Raises UpError."""
+    if not options.config_file:
+        return []
+    profile = profile_of(options)
+    config = _load(
+        options, None, _version_lines(options), defaults=_lines(profile.additions if profile else {})
+    )
+    ignored = SET_BY_UP - {"bind", "slaveof"} | ({"databases"} if options.shape.is_cluster else set())
+    return sorted(name for name in ignored if config.is_set(name))
+
+
+def node_config(options: UpOptions, node: NodePlan) -> Config:
+    """The configuration of a node that has data, which means any but a sentinel. Raises UpError."""
+    inherited = inherited_config(options, node)
+    if not exists(node.conf_file):
+        return inherited
+    config = _load_for_node(options, node, node.conf_file)
+    # Earlier versions saved all users and `masterauth`, with passwords that may have been replaced since.
+    is_outdated = not has_only_changes(node.conf_file)
+    has_new_password = is_outdated or "requirepass" in map(directive_name, options.directives.split(b"\n"))
+    users = {user[0]: user for user in config.users}
+    if has_new_password:
+        users.pop(b"default", None)
+    for user in inherited.users:
+        if is_outdated or user[0] not in users:
+            users[user[0]] = user
+    config.users = list(users.values())
+    given = shared_config(options)
+    if not given.data("masterauth") and (has_new_password or not config.data("masterauth")):
+        config.put("masterauth", inherited.text("masterauth"))
+        config.put("masteruser", inherited.text("masteruser"))
+        # This fails if the file has only the hash of a password that ACL SETUSER has set.
+        with contextlib.suppress(UpError):
+            _choose_replica_login(options, config, given.text("masteruser"))
+    return config
+
+
+def inherited_config(options: UpOptions, node: NodePlan) -> Config:
+    """The configuration of a server without its own redis.conf. Raises UpError."""
+    config = _load_for_node(options, node, None)
+    # No node may rewrite the user's file, which all of them share.
+    has_own_file = options.directory is not None or not options.shape.is_cluster
+    config.config_file = node.conf_file if has_own_file else ""
+    if not config.data("masterauth"):
+        _choose_replica_login(options, config, config.text("masteruser"))
+    return config
+
+
+def _load_for_node(options: UpOptions, node: NodePlan, own_file: str | None) -> Config:
+    overrides = [options.directives] if options.directives else []
+    if options.bind:
+        overrides.append(b"bind " + " ".join(options.bind).encode())
+    overrides += [
+        *fixed_lines(node),
+        b"cluster-enabled " + (b"yes" if options.shape.is_cluster else b"no"),
+    ]
+    if own_file is None:
+        overrides.append(_NO_PRIMARY)
+    config = _load(options, own_file, b"\n".join(overrides))
+    for port in _PORTS:
+        config.put(port, 0)
+    if options.shape.cluster_port:
+        config.put("cluster-port", node.port + options.shape.bus_offset)
+    if options.config_file or options.directives or own_file:
+        share_files(shared_config(options), config)
+    return config
+
+
+def _choose_replica_login(options: UpOptions, config: Config, user: str) -> None:
+    """Set `masterauth` and `masteruser`; `user` is the user's choice, or empty. Raises UpError.
+
+    All nodes have the same users, so a replica finds user and password in its own configuration.
+    """
+    candidates = with_acl_file(config)
+    if user and candidates.users:
+        candidates = _with_only_user(candidates, user.encode("utf-8", "surrogateescape"))
+    login = login_for(candidates, REPLICAS, "replicas" if options.shape.replicas else "")
+    config.put("masterauth", login.password)
+    config.put("masteruser", user or login.user)
+
+
+def _with_only_user(config: Config, name: bytes) -> Config:
+    """A copy of the configuration in which nobody but the user `name` can sign in."""
+    copy = config.copy()
+    copy.put("aclfile", "")
+    copy.users = [user for user in config.users if user[0] == name]
+    if name != b"default":
+        copy.users.append((b"default", b"off"))
+    return copy
+
+
+def fixed_lines(node: NodePlan) -> list[bytes]:
+    """Configuration lines that `up` sets for every node, sentinels too."""
+    return [
+        *((b"port 0", b"tls-port %d" % node.port) if node.tls else (b"port %d" % node.port, b"tls-port 0")),
+        b"dir " + quote_word(os.fsencode(node.home)),
+        *(name + b' ""' for name in (b"pidfile", b"logfile", b"unixsocket")),
+        b"daemonize no",
+        b"supervised no",
+    ]
+
+
+def sentinel_lines(options: UpOptions) -> list[bytes]:
+    """The shared configuration lines of the nodes that also apply to a sentinel. Raises UpError."""
+    config = shared_config(options)
+    names = [directive.name for section in _SENTINEL_SECTIONS for directive in SECTIONS[section]]
+    # A sentinel refuses to start if its file has a directive that its version does not know.
+    known = names_of(config.version)
+    lines = [
+        line.text
+        for name in (*names, *_OTHERS_FOR_SENTINELS)
+        if name in known and config.name_in_file(name) and name not in SET_BY_UP and name != "databases"
+        for line in known[name].kind.rewritten(name.encode(), config.value(name), config.default(name))
+    ]
+    return [*lines, b"bind " + " ".join(options.addresses).encode()]
+
+
+def _load(
+    options: UpOptions, own_file: str | None, overrides: bytes, defaults: bytes | None = None
+) -> Config:
+    if defaults is None:
+        defaults = _defaults(options)
+    config_file = options.config_file or None
+    if own_file is not None:
+        if config_file is not None:
+            # Only the node's own file says whose replica it is.
+            defaults += b"\ninclude %b\n%b" % (
+                quote_word(os.fsencode(os.path.abspath(config_file))),
+                _NO_PRIMARY,
+            )
+        config_file = own_file
+    try:
+        return load_config(
+            CommandLine(config_file=config_file, overrides=overrides),
+            defaults=defaults,
+            # Each node has its own directory, so the one that the file names in `dir` need not exist.
+            change_directory=os.path.join,
+            opens_log=False,
+            directory=current_directory(),
+        )
+    except ConfigFileError as error:
+        raise RefusedLineError(error) from None
+    except ConfigFileUnreadableError as error:
+        raise UpError(f"{error.path}: {error.reason}") from None
+
+
+def _defaults(options: UpOptions) -> bytes:
+    lines = [
+        "bind " + " ".join(options.addresses),
+        # Start full syncs at once. All replicas connect at the same time, so there is no need to wait for
+        # more.
+        "repl-diskless-sync-delay 0",
+    ]
+    if not options.shape.standalone:
+        lines.append(f"cluster-announce-to-clients {announce_rules(options)}")
+    if options.shape.is_cluster:
+        lines.append("databases 1")
+    elif options.own_host:
+        lines.append(f"replica-announce-ip {options.own_host}")
+    if options.tls:
+        files = certificates_in(options.certificates).directives
+        lines += ["tls-cluster yes", "tls-replication yes"]
+        lines += [f"{name} {quote_word(os.fsencode(path)).decode()}" for name, path in files.items()]
+    if options.directory is None:
+        lines += ['save ""', "loglevel warning"]
+    if options.allows_faults:
+        lines.append("enable-fault-command yes")
+    if not options.is_local:
+        # The nodes listen on an address that other machines reach, so that clients there can connect.
+        # Protected mode would refuse these clients.
+        lines.append("protected-mode no")
+    if (profile := profile_of(options)) is not None:
+        lines.append(_lines(profile.settings if options.shape.hosted else profile.additions).decode())
+    return "\n".join(lines).encode()
+
+
+def announce_rules(options: UpOptions) -> str:
+    """The value that nodes get for `cluster-announce-to-clients` if no directive sets it."""
+    if options.announce:
+        shift = options.announce_port - options.shape.port if options.announce_port else 0
+        told = options.announce + (f":{shift:+}" if shift else "")
+        return f"127.0.0.1 same ::1 same * {told}"
+    has_one = len(options.bind) <= 1 and options.addresses[0] not in ALL_ADDRESSES
+    return '""' if has_one else "* same"
+
+
+def foreign_addresses(options: UpOptions) -> list[str]:
+    """A note for each line that gives the nodes another address than their own. Raises UpError."""
+    config = shared_config(options)
+    names = ("cluster-announce-ip" if options.shape.is_cluster else "replica-announce-ip", "bind-source-addr")
+    return [
+        f"{describe_line(config.origins[name])}: all nodes use this address for each other, but they"
+        f' listen on {options.host}. Remove it, or give --{name} "".'
+        for name in names
+        if name in config.origins and config.text(name) not in ("", options.host)
+    ]

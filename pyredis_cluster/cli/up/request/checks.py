@@ -1,0 +1,70 @@
+"""Rejects options with which the nodes could not become ready, or would not find their data."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cli.up.directory.last_start import LastStart
+from pyredis_cluster.cli.up.options import (
+    READY_S,
+    UpOptions,
+)
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.config.directives import names_of
+from pyredis_cluster.protocol.ports import BUS_PORT_OFFSET
+
+if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
+
+
+def require_possible(options: UpOptions, config: Config) -> None:
+    """Raise UpError for directives of the shared `config` with which the nodes can never become ready."""
+    if (profile := options.shape.profile()) is not None:
+        try:
+            profile.require_fixed_settings(config)
+        except ValueError as error:
+            raise UpError(f"{error}.") from None
+    if options.shape.cluster_port and "cluster-port" not in names_of(config.version):
+        raise UpError(
+            f"--cluster-port needs Redis 7.0 or newer: in {config.release}, the bus port is always the client"
+            f" port plus {BUS_PORT_OFFSET}."
+        )
+    has_replicas = bool(options.shape.replicas)
+    if config.flag("tls-replication") and not options.tls and (has_replicas or options.shape.sentinels):
+        raise UpError(
+            "tls-replication yes: the nodes listen without TLS. Give --tls, or --tls-replication no."
+        )
+    if (
+        (delay_s := config.integer("repl-diskless-sync-delay")) >= READY_S
+        and has_replicas
+        and config.flag("repl-diskless-sync")
+    ):
+        raise UpError(
+            f"repl-diskless-sync-delay {delay_s}: `up` waits only {READY_S:.0f} s for the replicas. Give"
+            " --repl-diskless-sync-delay 0."
+        )
+    if (
+        os.path.isabs(path := config.text("cluster-config-file"))
+        and options.shape.is_cluster
+        and len(options.shape.ports) > 1
+    ):
+        raise UpError(
+            f"cluster-config-file {path}: each node needs its own. Give --cluster-config-file nodes.conf."
+        )
+
+
+def require_same_data(last: LastStart, options: UpOptions, config: Config) -> None:
+    """Raises UpError if, with these options, the nodes would not find their old data or each other."""
+    for name, value in last.data_files.items():
+        if config.text(name) != value:
+            raise UpError(
+                f"The directory holds data that was written with {name} {value}, and would not be found with"
+                f" {name} {config.text(name)}: leave that out, or give another --dir."
+            )
+    addresses = [address.removeprefix("-") for address in options.addresses]
+    if last.host and last.host not in addresses and not options.is_for_all_addresses:
+        raise UpError(
+            f"The nodes in the directory know each other at {last.host}: give that address to --bind too, or"
+            " another directory to --dir."
+        )

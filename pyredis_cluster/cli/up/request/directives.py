@@ -1,0 +1,82 @@
+"""Turns the options `--DIRECTIVE VALUE` into configuration lines."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from pyredis_cluster.cli.up.config.directives import (
+    SET_BY_UP,
+    directive_name,
+    explain_config_error,
+)
+from pyredis_cluster.cli.up.config.files import INPUT_FILES
+from pyredis_cluster.cli.up.shape import UpError
+from pyredis_cluster.config.command_line import parse_command_line
+from pyredis_cluster.config.directives import find, names_of, similar_name
+from pyredis_cluster.config.loader import ConfigFileError, load_text
+from pyredis_cluster.config.plain_text import odd_option
+from pyredis_cluster.protocol.words import quote_word, split_words
+from pyredis_cluster.version import DEFAULT
+
+
+def directives_of(words: Sequence[str]) -> bytes:
+    """Configuration lines from `--directive value …`. Raises UpError for the first that is refused."""
+    if not words:
+        return b""
+    if not words[0].startswith("--"):
+        raise UpError(odd_option(words[0]) or f"Got unexpected extra argument ({words[0]})")
+    lines = parse_command_line(list(words)).overrides or b""
+    for line in lines.split(b"\n"):
+        name = (split_words(line) or [b""])[0]
+        text = name.decode("utf-8", "replace")
+        directive = find(name)
+        if directive is None:
+            raise UpError(f"No such option or directive: --{text}.{_similar(text)}")
+        if directive.name in SET_BY_UP:
+            raise UpError(f"--{text}: each node needs its own value, so `up` sets it.")
+    try:
+        load_text(lines, source="the command line")
+    except ConfigFileError as error:
+        # Ignore errors about directives that the default Redis version lacks, because --config or --dir may
+        # select another version. `shared_config` checks these directives later.
+        if error.line is None or error.line.text.split()[0].decode().lower() in names_of(DEFAULT):
+            raise UpError(explain_config_error(error)) from None
+    return b"\n".join(map(_with_absolute_path, lines.split(b"\n")))
+
+
+def _with_absolute_path(line: bytes) -> bytes:
+    """Make the path of an existing file absolute, because the next start may be from another directory."""
+    name, *values = split_words(line)
+    if directive_name(line) in INPUT_FILES and len(values) == 1 and os.path.exists(values[0]):
+        return b"%b %b " % (name, quote_word(os.path.abspath(values[0])))
+    return line
+
+
+def _similar(name: str) -> str:
+    options = (
+        "primaries",
+        "replicas",
+        "sentinels",
+        "master-name",
+        "sentinel-port",
+        "cluster-port",
+        "sentinel-password",
+        "quorum",
+        "down-after-ms",
+        "standalone",
+        "endpoint",
+        "hosted",
+        "processes",
+        "announce",
+        "config",
+        "load",
+        "load-db",
+        "load-fresh-ttls",
+        "load-skip-errors",
+        "json",
+        "detach",
+        "env",
+    )
+    similar = similar_name(name, options)
+    return f" Did you mean --{similar}?" if similar else ""

@@ -1,0 +1,46 @@
+"""Tells the user the effects of the options."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pyredis_cluster.cli.up.config.layers import ignored_names
+from pyredis_cluster.cli.up.config.login import is_open
+from pyredis_cluster.cli.up.options import UpOptions
+from pyredis_cluster.cli.up.request.merging import kept_directives
+from pyredis_cluster.server.tls.certificates import certificates_in
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.directory.last_start import LastStart
+    from pyredis_cluster.config.config import Config
+
+
+def notes_of(options: UpOptions, config: Config, last: LastStart | None) -> list[str]:
+    """Notes for the user on the effect of the options, such as whether data is kept.
+
+    `config` is the configuration that all nodes have in common.
+
+    Raises UpError.
+    """
+    notes = []
+    ignored = ignored_names(options)
+    if ignored:
+        notes.append(
+            f"Not taken from {options.config_file}, as each node has its own value: {', '.join(ignored)}."
+        )
+    if options.tls and config.text("tls-ca-cert-file") != certificates_in(options.certificates).ca:
+        notes.append(f"Clients need certificates of {config.text('tls-ca-cert-file')}, not those above.")
+    again = kept_directives(last, options)
+    if again:
+        notes.append(f"As in the last start: {', '.join([f'--{name}' for name in again])}.")
+    if not options.is_local and is_open(config):
+        notes.append("Anyone who can reach this host can connect. Set a password with --requirepass.")
+    if not options.is_local and options.shape.sentinels and not options.monitoring.sentinel_password:
+        notes.append("Anyone who can reach this host can use the sentinels. Set --sentinel-password.")
+    if options.directory is None:
+        notes.append("Data is not saved. Use --dir DIRECTORY to keep it.")
+    elif config.flag("appendonly") or config.save_points:
+        notes.append(f"Data and logs are in {options.directory}. Use the same --dir to restart.")
+    else:
+        notes.append(f"Logs are in {options.directory}. Data is not kept, as there are no save points.")
+    return notes
