@@ -21,10 +21,35 @@ from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 from pyredis_cluster.server.errors import InitialDataError, StateError
 
 if TYPE_CHECKING:
+    from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.data.undo_log import Location
+    from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 
 CatchUp = Callable[[], Awaitable[None]]
 """Waits until all replicas have the data of their primaries."""
+
+
+async def read_initial_data(
+    files: Sequence[str],
+    config: Config,
+    choices: LoadChoices,
+    now_ms: int,
+    *,
+    show_progress: Callable[[str], None] = lambda text: None,
+    may_be_reset: bool = True,
+    keeps_expiry_times: bool = True,
+) -> tuple[DataDistributor, str]:
+    """Read `files` for nodes with this `config`. Return a distributor of their data, and a summary for users.
+
+    The keyword arguments are those of `DataDistributor`. Raises InitialDataError.
+    """
+    from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
+
+    data, summary = await InitialDataReader(config, now_ms, show_progress, choices).read(files)
+    distributor = DataDistributor(
+        data, show_progress, may_be_reset=may_be_reset, keeps_expiry_times=keeps_expiry_times
+    )
+    return distributor, summary
 
 
 class DataDistributor:

@@ -76,14 +76,15 @@ class FinalizerGuard:
         self._join()
 
     def enter(self) -> None:
-        """Note that this thread runs the servers' code from now on."""
-        self._callback.next_hook = repeat(self._hold).__next__
+        """Keep the garbage collector from freeing objects in this thread, until `leave`."""
+        self._callback.next_hook = repeat(self._hold_objects).__next__
 
     def leave(self) -> None:
-        """Undo `enter`."""
+        """Let the garbage collector free objects in this thread again."""
         self._callback.next_hook = _Callback.next_hook
 
-    def _hold(self, phase: str, info: dict[str, int]) -> None:
+    def _hold_objects(self, phase: str, info: dict[str, int]) -> None:
+        """Before a collection in server code, reference all objects, so that none is finalized here."""
         if phase != "start" or self._release not in _CALLBACKS:
             return
         if isinstance(sys.getprofile() or sys._getframe().f_trace, FunctionType | MethodType):
@@ -93,8 +94,11 @@ class FinalizerGuard:
         is_due = oldest == _OLDEST and sys.getallocatedblocks() >= _GROWTH * self._live_blocks
         if is_due and not self._is_collecting:
             self._is_collecting = True
-            self._loop.call_soon_threadsafe(self._loop.call_later, _RESPITE_S, self._collect_elsewhere)
-        objects, skipping_stop = _objects_up_to(oldest), chain([operator.is_], repeat(self._hold)).__next__
+            self._loop.call_soon_threadsafe(self._loop.call_later, _RESPITE_S, self._collect_in_new_thread)
+        objects, skipping_stop = (
+            _objects_up_to(oldest),
+            chain([operator.is_], repeat(self._hold_objects)).__next__,
+        )
         # Others may have added callbacks. Python is going through the list, and after either change of it
         # comes to this one again.
         if _CALLBACKS[0] is not self._release:
@@ -106,7 +110,7 @@ class FinalizerGuard:
             self._callback.next_hook = skipping_stop
             (self._held["stop"],) = objects  # Unpacking is no call.
 
-    def _collect_elsewhere(self) -> None:
+    def _collect_in_new_thread(self) -> None:
         """Free the garbage in a new thread. The test's own threads may all be waiting."""
 
         def collect() -> None:
@@ -117,7 +121,9 @@ class FinalizerGuard:
 
 
 def _objects_up_to(generation: int) -> Iterator[list[object]]:
-    """Yields one list, which is made in C when it is asked for, and does not contain itself.
+    """Yield one list of all objects in this generation and the younger ones.
+
+    The list is built lazily by C code, and does not contain itself.
 
     The collector sorts the garbage as it finds it in this list, from the end. The oldest objects must stay
     first, so that a client is finalized before its socket, which would warn that it is still open.

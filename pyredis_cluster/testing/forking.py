@@ -1,4 +1,4 @@
-"""Holds the servers' thread still while another thread forks, until the child has dropped their sockets.
+"""Pauses the servers' thread while another thread forks, until the child has closed their sockets.
 
 Otherwise the child could inherit a socket that is not noted yet, or the lock of a half-imported module, and a
 server could restart while the child still has its port.
@@ -22,7 +22,7 @@ _PATIENCE_S: Final = 1
 
 
 def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) -> None:
-    """Register the hooks for all later forks. `servers_loop` returns the loop of the thread, if it runs."""
+    """Register hooks that pause the servers' loop during each fork. `servers_loop` returns it, or None."""
     thread_id = unpatched("_thread", "get_ident")
     write_ends: dict[int, int] = {}  # by forking thread; the loop goes on when both processes have closed it
 
@@ -30,16 +30,16 @@ def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) ->
         loop = servers_loop()
         if loop is None or loop is current_loop():
             return
-        is_still = unpatched("_thread", "allocate_lock")()
-        is_still.acquire()
+        is_blocked = unpatched("_thread", "allocate_lock")()
+        is_blocked.acquire()
         with contextlib.suppress(OSError):  # There are no descriptors left.
             read_end, write_ends[thread_id()] = os.pipe()
             try:
-                loop.call_soon_threadsafe(_stand_still, is_still.release, read_end)
+                loop.call_soon_threadsafe(_block_until_forked, is_blocked.release, read_end)
             except RuntimeError:  # The loop has just ended.
                 os.close(read_end)
             else:
-                is_still.acquire(timeout=_PATIENCE_S)
+                is_blocked.acquire(timeout=_PATIENCE_S)
 
     def in_parent() -> None:
         if thread_id() in write_ends:
@@ -54,7 +54,8 @@ def guard_forks(servers_loop: Callable[[], asyncio.AbstractEventLoop | None]) ->
     os.register_at_fork(before=before, after_in_parent=in_parent, after_in_child=in_child)
 
 
-def _stand_still(announce: Callable[[], None], read_end: int) -> None:
+def _block_until_forked(announce: Callable[[], None], read_end: int) -> None:
+    """Call `announce`, then block until both processes have closed the pipe, or for a second."""
     with FileIO(read_end) as pipe:
         closing = unpatched("select", "poll")()
         closing.register(not_inherited(pipe))

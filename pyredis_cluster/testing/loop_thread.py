@@ -15,7 +15,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.real_time import large_stacks, start_thread, unpatched
-from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_wanted, new_loop
+from pyredis_cluster.testing.direct.loop import OpenLoop, has_plain_sockets, is_direct_enabled, new_loop
 from pyredis_cluster.testing.finalizers import FinalizerGuard
 from pyredis_cluster.testing.forking import guard_forks
 from pyredis_cluster.testing.loops import current_loop, running_loop
@@ -55,9 +55,9 @@ class LoopThread:
         self._starters: dict[int, int] = {}
         """The process that has started each running group of servers, by the group's `id`."""
         self.reserved_until: asyncio.Event | None = None
-        """If it is not None, the work of other threads begins only after this event."""
+        """If set, calls from other threads wait for this event before they run."""
         self.before_stop: Callable[[], object] | None = None
-        """Called before servers are stopped. It makes `reserved_until` come soon."""
+        """Called before servers are stopped. It must cause `reserved_until` to be set soon."""
         self.call_count = 0
         """How often other threads have had code run by `call`, `run`, `wait` or `run_inline`."""
         self.allows_direct = True
@@ -80,11 +80,11 @@ class LoopThread:
         return self._process_id != os.getpid()
 
     def runs(self, loop: asyncio.AbstractEventLoop) -> bool:
-        """Whether `loop` is the event loop of this thread."""
+        """Return whether `loop` is the event loop of this thread."""
         return loop is self._loop and not self._is_inherited
 
     def has_inherited(self, servers: object) -> bool:
-        """Whether `servers` run in a process that this one was forked from."""
+        """Return whether `servers` run in a process that this one was forked from."""
         return self._starters.get(id(servers), self._process_id) != os.getpid()
 
     def hold(self) -> None:
@@ -92,7 +92,7 @@ class LoopThread:
 
         Raises ValueError for a wrong value of PYREDIS_CLUSTER_DIRECT, and StartError with any other cause.
         """
-        direct = is_wanted()
+        direct = is_direct_enabled()
         with self._lock:
             if self._is_inherited:
                 # This process was forked. Keep a reference to the inherited event loop: garbage collection
@@ -172,7 +172,7 @@ class LoopThread:
         if self._loop is not None and current_loop() is self._loop:
             work.close()
             raise RuntimeError("this would wait for itself: use the asynchronous form here")
-        future = self._begin(work)
+        future = self._submit(work)
         try:
             _wait_for(future)
             # Raise the coroutine's exception directly instead of through `future.result()`, to keep the
@@ -197,7 +197,7 @@ class LoopThread:
         except RuntimeError:
             work.close()
             raise
-        return await asyncio.wrap_future(self._begin(work))
+        return await asyncio.wrap_future(self._submit(work))
 
     @property
     def open_loop(self) -> OpenLoop | None:
@@ -226,7 +226,8 @@ class LoopThread:
             loop.call_soon_threadsafe(step)
             busy.acquire(timeout=1)
 
-    def _begin(self, work: Coroutine[Any, Any, _T]) -> Future[_T]:
+    def _submit(self, work: Coroutine[Any, Any, _T]) -> Future[_T]:
+        """Schedule a coroutine in the loop, and return its future."""
         self.call_count += 1
         try:
             loop = self.loop
@@ -234,16 +235,17 @@ class LoopThread:
             work.close()
             raise
         if (event := self.reserved_until) is not None and not event.is_set():
-            work = self._when_free(work)
+            work = self._run_after_reservation(work)
         return asyncio.run_coroutine_threadsafe(work, loop)
 
-    async def _when_free(self, work: Coroutine[Any, Any, _T]) -> _T:
+    async def _run_after_reservation(self, work: Coroutine[Any, Any, _T]) -> _T:
         with contextlib.closing(work):
             while (event := self.reserved_until) is not None and not event.is_set():
                 await event.wait()
             return await work
 
     def _serve(self, started: Future[asyncio.AbstractEventLoop], direct: bool) -> None:
+        """Create and run the loop in this thread. `started` gets the loop, or the error of its start."""
         try:
             with asyncio.Runner(loop_factory=lambda: new_loop(direct=direct)) as runner:
                 loop = runner.get_loop()
@@ -265,8 +267,8 @@ class LoopThread:
                 with contextlib.suppress(OSError):  # There are no descriptors left.
                     network.move_to_real_sockets()
 
-    def _forked(self) -> None:
-        """Forget what only the threads of the parent process could release."""
+    def _after_fork_in_child(self) -> None:
+        """Drop the lock and the reservation, which only threads of the parent could release."""
         self._lock, self.reserved_until, self.before_stop = threading.Lock(), None, None
 
 
@@ -277,6 +279,7 @@ def _wait_for(future: Future[Any]) -> None:
 
 
 def _refuse_in_virtual_time(work: Coroutine[Any, Any, object] | None = None) -> None:
+    """Raise RuntimeError, and close `work`, if the caller runs in virtual time."""
     if isinstance(current_loop(), VirtualLoop):
         if work is not None:
             work.close()
@@ -291,4 +294,4 @@ SHARED: Final = LoopThread()
 
 if hasattr(os, "register_at_fork"):
     guard_forks(lambda: None if SHARED._is_inherited else SHARED._loop)
-    os.register_at_fork(before=SHARED._before_fork, after_in_child=SHARED._forked)
+    os.register_at_fork(before=SHARED._before_fork, after_in_child=SHARED._after_fork_in_child)

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def current_loop() -> asyncio.AbstractEventLoop | None:
-    """The event loop that runs in this thread, if any."""
+    """Return the event loop that runs in this thread, if any."""
     try:
         return asyncio.events.get_running_loop()  # Tests patch the names in `asyncio` itself.
     except RuntimeError:
@@ -18,7 +18,7 @@ def current_loop() -> asyncio.AbstractEventLoop | None:
 
 
 def running_loop() -> asyncio.AbstractEventLoop:
-    """The event loop that runs in this thread. Raises RuntimeError if there is none."""
+    """Return the event loop that runs in this thread. Raises RuntimeError if there is none."""
     loop = current_loop()
     if loop is None:
         raise RuntimeError("there is no running loop of asyncio: use `with`, and blocking forms in threads")
@@ -26,5 +26,5 @@ def running_loop() -> asyncio.AbstractEventLoop:
 
 
 def is_program_loop(loop: asyncio.AbstractEventLoop) -> TypeGuard[ProgramLoop]:
-    """Whether `loop` runs a test in virtual time. Unlike `isinstance`, this does not load the simulation."""
+    """Return whether `loop` runs a test in virtual time, without importing the simulation."""
     return hasattr(loop, "free_ports")

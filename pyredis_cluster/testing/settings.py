@@ -23,7 +23,7 @@ True and False stand for `yes` and `no`, and a list for several lines of the sam
 _OTHER_LINES: Final = frozenset(("loadmodule", "rename-command", "user"))
 """Names of configuration lines that are not directives: CONFIG GET does not know them."""
 
-_ONLY_OF_PROCESSES: Final = {
+_PROCESS_ONLY_DIRECTIVES: Final = {
     "daemonize": "the server runs in the test's own process",
     "pidfile": "the server runs in the test's own process",
     "supervised": "the server runs in the test's own process",
@@ -77,7 +77,7 @@ def with_version(
 
 
 def _version_directive(name: str, wanted: object) -> tuple[str, str]:
-    """The directive and its value for a version or an image's tag. Raises ValueError."""
+    """Return the directive and value that select a version or an image tag. Raises ValueError."""
     try:
         return emulated_for(name, str(wanted)).directive
     except ValueError as error:
@@ -85,6 +85,7 @@ def _version_directive(name: str, wanted: object) -> tuple[str, str]:
 
 
 def _real_name(name: str) -> str:
+    """Return a directive's name as redis.conf spells it. Raises ValueError for an unknown one."""
     plain = name.replace("_", "-").lower()
     directive = find(plain.encode())
     if directive is not None:
@@ -92,7 +93,8 @@ def _real_name(name: str) -> str:
     if plain in _OTHER_LINES:
         return plain
     similar = similar_name(plain)
-    raise ValueError(f"there is no directive {name!r}" + (f"; did you mean {similar!r}?" if similar else ""))
+    hint = f"; did you mean {similar!r}?" if similar else ""
+    raise ValueError(f"there is no directive {name!r}{hint}")
 
 
 def set_directives(config: Config, directives: Mapping[str, object]) -> None:
@@ -135,20 +137,21 @@ def refuse_file_as_seed(seed: object) -> None:
 
 def refuse_process_directives(config: Config) -> None:
     """Raise ValueError for directives such as `daemonize`, which need a server in a process of its own."""
-    for name, reason in _ONLY_OF_PROCESSES.items():
+    for name, reason in _PROCESS_ONLY_DIRECTIVES.items():
         if config.value(name) != config.default(name):
             raise ValueError(f"{name} {config.shown(name).decode()!r} has no effect in a test: {reason}")
 
 
 def directive_lines(name: str, value: object, config: Config | None = None) -> Iterator[bytes]:
-    """The lines of redis.conf that set a directive, under the name that the version of `config` has for it.
+    """Yield the redis.conf lines that set a directive, named as in the version of `config`.
 
     Raises ValueError for a name that is no directive.
     """
     real_name = _real_name(name)
     if config is not None and config.has(real_name):
         real_name = config.name_in_file(real_name) or real_name
-    for each in value if isinstance(value, list | tuple) else (value,):
+    values = value if isinstance(value, list | tuple) else (value,)
+    for each in values:
         text = directive_text(each).encode("utf-8", "surrogateescape")
         if real_name in _OTHER_LINES:
             try:
@@ -162,11 +165,13 @@ def directive_lines(name: str, value: object, config: Config | None = None) -> I
 
 def directive_text(value: object) -> str:
     """Format a value for redis.conf: True and False become `yes` and `no`, anything else `str(value)`."""
-    return ("no", "yes")[value] if isinstance(value, bool) else str(value)
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    return str(value)
 
 
 def password_in(config: Config, user: str = "default") -> str | None:
-    """The password with which clients sign in as `user`; None if they need none or only its hash is known.
+    """Return the password of `user`; None if none is needed, or if only its hash is known.
 
     A `user default` line overrides `requirepass`, as in Redis.
     """
@@ -174,7 +179,9 @@ def password_in(config: Config, user: str = "default") -> str | None:
         if name == user.encode("utf-8", "surrogateescape"):
             passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
             return passwords[-1].decode("utf-8", "surrogateescape") if passwords else None
-    return config.text("requirepass") or None if user == "default" else None
+    if user != "default":
+        return None
+    return config.text("requirepass") or None
 
 
 def set_password_of_replicas(directives: dict[str, DirectiveValue]) -> None:
@@ -188,7 +195,7 @@ def set_password_of_replicas(directives: dict[str, DirectiveValue]) -> None:
 
 
 def password_of(directives: Mapping[str, DirectiveValue]) -> str | None:
-    """The password that clients of a server with these directives need; None if they need none.
+    """Return the password that clients of a server with these directives need; None if they need none.
 
     Raises ValueError for directives that are refused.
     """

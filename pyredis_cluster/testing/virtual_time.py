@@ -64,10 +64,10 @@ class VirtualTime:
         TypeError for anything but a coroutine function.
         """
         if program is None:
-            return functools.partial(self._plain, options)
-        return self._plain(options, program)
+            return functools.partial(self._wrap_as_function, options)
+        return self._wrap_as_function(options, program)
 
-    def _plain(self, options: Mapping[str, Any], program: Program[_P, _T]) -> Callable[_P, _T]:
+    def _wrap_as_function(self, options: Mapping[str, Any], program: Program[_P, _T]) -> Callable[_P, _T]:
         if not inspect.iscoroutinefunction(program):
             raise TypeError(f"virtual time is for coroutine functions (async def), not for {program!r}")
 

@@ -70,7 +70,7 @@ def verdicts(section, real, ours):
     resp = 3 if "resp3" in section.options else 2
     replies = runner.run_section(real, section, resp)
     checker = RecordingChecker()
-    with EVERYWHERE.by(checker):
+    with EVERYWHERE.intercept_with(checker):
         runner.run_section(ours, section, resp)
         for step, reply in zip(section.steps, replies, strict=True):
             if REFUSED.search(reply) and step.words and not checker.broken[step.words]:

@@ -13,7 +13,7 @@ from redis.retry import Retry
 
 from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server
 from pyredis_cluster.deployment.profiles.loading import DATA, built_in, load_profile
-from pyredis_cluster.testing.fixtures.application import ports_from
+from pyredis_cluster.testing.fixtures.application import build_port_options
 
 pytest_plugins = "pytester"
 
@@ -283,7 +283,7 @@ def test_idle_connections_end_on_the_clock_of_the_test(name, left):
 
 @pytest.mark.parametrize(("name", "count"), [(SERVERLESS, 1), ("elasticache", 6), ("azure-managed-oss", 6)])
 def test_clusters(name, count):
-    assert len(ports_from("7000", Cluster, {"hosted": name})["ports"]) == count
+    assert len(build_port_options("7000", Cluster, {"hosted": name})["ports"]) == count
     with Cluster(hosted=name) as cluster:
         client = cluster.client()
         assert len(cluster.nodes) == count

@@ -1,1 +1,1 @@
-"""What the clients of redis-py that a test gets need beyond their options."""
+"""Creates the redis-py clients that tests get, and cleans up after them."""

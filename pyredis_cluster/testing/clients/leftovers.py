@@ -29,8 +29,8 @@ _ENTRY_POINTS = (
 """The methods of redis-py's clients, pools and connections through which a request reaches a server."""
 
 
-def pools_of(client: Any) -> list[Any]:
-    """The connection pools of a client. An asynchronous cluster node is a pool."""
+def connection_pools(client: Any) -> list[Any]:
+    """Return the connection pools of a client. An asynchronous cluster node is a pool."""
     if hasattr(client, "nodes_manager"):
         nodes = [getattr(node, "redis_connection", node) for node in client.get_nodes()]
         return [getattr(node, "connection_pool", node) for node in nodes if node is not None]
@@ -38,26 +38,26 @@ def pools_of(client: Any) -> list[Any]:
 
 
 def busy_connections(client: Any) -> list[Any]:
-    """The connections that wait for a reply or for messages."""
+    """Return the connections that wait for a reply or for messages."""
     busy: list[Any] = []
-    for pool in pools_of(client):
+    for pool in connection_pools(client):
         busy += getattr(pool, "_in_use_connections", ())
         if hasattr(pool, "_free"):
             busy += set(pool._connections).difference(pool._free)
     return busy
 
 
-def loops_of(client: Any) -> set[asyncio.AbstractEventLoop]:
-    """The open event loops in which an asynchronous client has connections."""
+def open_event_loops(client: Any) -> set[asyncio.AbstractEventLoop]:
+    """Return the open event loops in which an asynchronous client has connections."""
     connections = busy_connections(client)
-    for pool in pools_of(client):
+    for pool in connection_pools(client):
         connections += [*getattr(pool, "_available_connections", ()), *getattr(pool, "_free", ())]
     loops = {writer._loop for each in connections if (writer := getattr(each, "_writer", None))}
     return {loop for loop in loops if not loop.is_closed()}
 
 
-def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
-    """The addresses of both ends of each open connection, as CLIENT LIST shows them."""
+def connection_addresses(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
+    """Yield the addresses of both ends of each open connection, as CLIENT LIST shows them."""
     for connection in connections:
         own = peer = None
         if writer := getattr(connection, "_writer", None):
@@ -69,9 +69,9 @@ def addresses_of(connections: Iterable[Any]) -> Iterator[tuple[str, str]]:
             yield format_address(own), format_address(peer)
 
 
-def guard(client: Any, check: Callable[[], None]) -> None:
+def guard_requests(client: Any, check: Callable[[], None]) -> None:
     """From now on, call `check` before each request of `client`. A method gets only one check."""
-    for owner in (client, *pools_of(client), *busy_connections(client)):
+    for owner in (client, *connection_pools(client), *busy_connections(client)):
         for name in _ENTRY_POINTS:
             method = getattr(owner, name, None)
             if method is not None and not isinstance(method, _GuardedMethod):
@@ -79,7 +79,10 @@ def guard(client: Any, check: Callable[[], None]) -> None:
 
 
 class _GuardedMethod:
-    """Replaces a method of one object. It makes no reference cycle, and follows patches of the class."""
+    """Replaces a method of one object, and calls `check` before each call.
+
+    It creates no reference cycle, and follows later patches of the class.
+    """
 
     def __init__(self, owner: object, name: str, check: Callable[[], None]) -> None:
         self._owner = weakref.ref(owner)
@@ -89,9 +92,10 @@ class _GuardedMethod:
 
     def __call__(self, *arguments: Any, **options: Any) -> Any:
         self._check()
-        return self._method()(*arguments, **options)
+        return self._resolve_method()(*arguments, **options)
 
-    def _method(self) -> Any:
+    def _resolve_method(self) -> Any:
+        """Return the method that was replaced, as the owner's class defines it now."""
         if self._own_method is not None:
             return self._own_method
         owner = self._owner()
@@ -106,16 +110,17 @@ def detach(servers: Iterable[Server], addresses: Collection[tuple[str, str]]) ->
     for server in servers:
         for session in list(server.state.sessions.values()):
             if (session.address, session.local_address) in addresses:
-                server.work(_Detached(session).begin)
+                server.work(_DetachedConnection(session).begin)
 
 
-class _Detached:
-    """A connection that stays silent, and is closed when the client sends more."""
+class _DetachedConnection:
+    """Takes over a client's connection: sends nothing, and closes it when the client sends more."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
 
     def begin(self) -> None:
+        """Time out a blocked command that has a timeout, and take over the connection."""
         session = self._session
         if session.blocked is not None and session.blocked.timer is not None:
             session.unblock(session.blocked.timeout_reply)

@@ -23,12 +23,14 @@ if TYPE_CHECKING:
     AsyncSentinelConnectionPool = redis.asyncio.SentinelConnectionPool
 else:
 
-    def _both(module: str, name: str) -> list[type]:
+    def _blocking_and_async_classes(module: str, name: str) -> list[type]:
         return [original_class(f"{package}.{module}", name) for package in ("redis", "redis.asyncio")]
 
-    Redis, AsyncRedis = _both("client", "Redis")
-    Connection, AsyncConnection = _both("connection", "Connection")
-    RedisCluster, AsyncRedisCluster = _both("cluster", "RedisCluster")
-    ClusterNode, AsyncClusterNode = _both("cluster", "ClusterNode")
-    Sentinel, AsyncSentinel = _both("sentinel", "Sentinel")
-    SentinelConnectionPool, AsyncSentinelConnectionPool = _both("sentinel", "SentinelConnectionPool")
+    Redis, AsyncRedis = _blocking_and_async_classes("client", "Redis")
+    Connection, AsyncConnection = _blocking_and_async_classes("connection", "Connection")
+    RedisCluster, AsyncRedisCluster = _blocking_and_async_classes("cluster", "RedisCluster")
+    ClusterNode, AsyncClusterNode = _blocking_and_async_classes("cluster", "ClusterNode")
+    Sentinel, AsyncSentinel = _blocking_and_async_classes("sentinel", "Sentinel")
+    SentinelConnectionPool, AsyncSentinelConnectionPool = _blocking_and_async_classes(
+        "sentinel", "SentinelConnectionPool"
+    )

@@ -1,4 +1,4 @@
-"""Lets a client of a single cluster node raise the errors of redirections."""
+"""Makes a client of a single cluster node raise `MovedError` and `AskError` for redirections."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class _LazyTable(MutableMapping[int, Nodes]):
         self._ranges = ranges
         self._dict: dict[int, Nodes] | None = None
 
-    def _filled(self) -> dict[int, Nodes]:
+    def _as_dict(self) -> dict[int, Nodes]:
         if self._dict is None:
             filled = {slot: nodes for slots, nodes in self._ranges for slot in slots}
             if self._dict is None:  # Another thread may have filled and changed it meanwhile.
@@ -49,25 +49,25 @@ class _LazyTable(MutableMapping[int, Nodes]):
         raise KeyError(slot)
 
     def __setitem__(self, slot: int, nodes: Nodes) -> None:
-        self._filled()[slot] = nodes
+        self._as_dict()[slot] = nodes
 
     def __delitem__(self, slot: int) -> None:
-        del self._filled()[slot]
+        del self._as_dict()[slot]
 
     def __iter__(self) -> Iterator[int]:
-        return iter(self._filled())
+        return iter(self._as_dict())
 
     def __len__(self) -> int:
-        return len(self._filled())
+        return len(self._as_dict())
 
     def __repr__(self) -> str:
-        return repr(self._filled())
+        return repr(self._as_dict())
 
     def clear(self) -> None:
-        self._filled().clear()
+        self._as_dict().clear()
 
     def copy(self) -> dict[int, Nodes]:
-        return self._filled().copy()
+        return self._as_dict().copy()
 
 
 class _Ranges:
@@ -88,8 +88,8 @@ class _Ranges:
             return reply
         return [[first, min(first + 1, last), *nodes] for first, last, *nodes in reply]
 
-    def extended(self, short: Mapping[int, Nodes]) -> MutableMapping[int, Nodes]:
-        """The whole table, for the one that redis-py has made from the shortened reply."""
+    def extend_table(self, short: Mapping[int, Nodes]) -> MutableMapping[int, Nodes]:
+        """Return the full slot table, given the one that redis-py built from the shortened reply."""
         if all(short[slots[0]] is short[slots[1]] for slots in self.shortened if len(slots) > 1):
             return _LazyTable([(slots, short[slots[0]]) for slots in self.shortened])
         # Old versions have a list for each slot, and MOVED changes only that one.
@@ -97,7 +97,7 @@ class _Ranges:
 
 
 def _complete_ranges(reply: Any) -> list[range]:
-    """The ranges in a reply to CLUSTER SLOTS if they have each slot exactly once; otherwise none."""
+    """Return the ranges of a CLUSTER SLOTS reply if they cover each slot exactly once; else []."""
     try:
         ranges = [range(first, last + 1) for first, last, *_ in reply]
     except (TypeError, ValueError):  # A fault can put anything in the reply.
@@ -121,20 +121,20 @@ class StartupNodes(list[ClusterNode]):
     def __iter__(self) -> Iterator[ClusterNode]:
         if not self._has_hooked:
             reader: Any = sys._getframe(1).f_locals.get("self")
-            is_manager = _uses(reader, "create_redis_node", "check_slots_coverage", "slots_cache")
+            is_manager = _initialize_uses(reader, "create_redis_node", "check_slots_coverage", "slots_cache")
             if is_manager and hasattr(reader, "__dict__"):
                 self._has_hooked = True
-                reader.initialize = partial(_start_blocking, reader)
+                reader.initialize = partial(_initialize_blocking, reader)
         return super().__iter__()
 
 
-def _uses(manager: object, *names: str) -> bool:
-    """Whether the method `initialize` of a `NodesManager` uses all these attributes."""
+def _initialize_uses(manager: object, *names: str) -> bool:
+    """Return whether the method `initialize` of a `NodesManager` uses all these attributes."""
     code = getattr(getattr(manager, "initialize", None), "__code__", None)
     return code is not None and set(names).issubset(code.co_names)
 
 
-def _start_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
+def _initialize_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
     """Run the first `initialize` of a manager with a shortened reply, and extend the table."""
     del manager.initialize
     ranges, hooks = _Ranges(), ExitStack()
@@ -143,10 +143,12 @@ def _start_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
     def create_redis_node(*arguments: Any, **options: Any) -> Any:
         client = create(*arguments, **options)
         if not ranges.shortened:
-            _override(client, "execute_command", partial(ask, client.execute_command), hooks)
+            _patch_attribute(
+                client, "execute_command", partial(execute_and_shorten, client.execute_command), hooks
+            )
         return client
 
-    def ask(execute: Any, *request: Any, **options: Any) -> Any:
+    def execute_and_shorten(execute: Any, *request: Any, **options: Any) -> Any:
         reply = execute(*request, **options)
         return ranges.shorten(reply) if request == _REQUEST else reply
 
@@ -154,42 +156,46 @@ def _start_blocking(manager: Any, *arguments: Any, **options: Any) -> None:
         return bool(ranges.shortened or check(table))
 
     with hooks:
-        _override(manager, "create_redis_node", create_redis_node, hooks)
-        _override(manager, "check_slots_coverage", check_slots_coverage, hooks)
+        _patch_attribute(manager, "create_redis_node", create_redis_node, hooks)
+        _patch_attribute(manager, "check_slots_coverage", check_slots_coverage, hooks)
         manager.initialize(*arguments, **options)
     if ranges.shortened:
-        manager.slots_cache = ranges.extended(manager.slots_cache)
+        manager.slots_cache = ranges.extend_table(manager.slots_cache)
 
 
-def _override(instance: object, name: str, method: object, hooks: ExitStack) -> None:
+def _patch_attribute(instance: object, name: str, method: object, hooks: ExitStack) -> None:
+    """Set an attribute of `instance` until `hooks` is closed."""
     setattr(instance, name, method)
     hooks.callback(delattr, instance, name)
 
 
-def hook_asynchronous(client: Any) -> None:
-    """Let an asynchronous client set the hooks when it first connects."""
+def hook_async_client(client: Any) -> None:
+    """Make an asynchronous cluster client use a shortened slot reply when it first connects."""
     manager: Any = getattr(client, "nodes_manager", None)
-    if _uses(manager, "startup_nodes", "require_full_coverage", "slots_cache", "execute_command"):
-        manager.__class__ = _starting(manager.__class__)
+    if _initialize_uses(manager, "startup_nodes", "require_full_coverage", "slots_cache", "execute_command"):
+        manager.__class__ = _make_hooked_manager_class(manager.__class__)
 
 
 @cache
-def _starting(base: Any) -> Any:
-    """The class of an asynchronous `NodesManager` until its first start. Instances have no `__dict__`."""
+def _make_hooked_manager_class(base: Any) -> Any:
+    """Return a subclass of `NodesManager` that shortens the reply in its first `initialize`.
 
-    class StartingManager(base):  # type: ignore[misc]
+    Asynchronous managers have no `__dict__`, so their methods cannot be patched one by one.
+    """
+
+    class HookedManager(base):  # type: ignore[misc]
         __slots__ = ()
 
         async def initialize(self, *arguments: Any, **options: Any) -> None:
             self.__class__ = base
-            with _hooked_asynchronous(self):
+            with _shorten_first_reply(self):
                 await self.initialize(*arguments, **options)
 
-    return StartingManager
+    return HookedManager
 
 
 @contextmanager
-def _hooked_asynchronous(manager: Any) -> Iterator[None]:
+def _shorten_first_reply(manager: Any) -> Iterator[None]:
     """Shorten the first reply that a manager gets in the block, and extend the table at its end.
 
     This manager has no method that checks the table. It finds the short one incomplete, and so must be kept
@@ -201,20 +207,20 @@ def _hooked_asynchronous(manager: Any) -> Iterator[None]:
     ranges = _Ranges()
     required, earlier_table = manager.require_full_coverage, manager.slots_cache
     for name, node in manager.startup_nodes.items():
-        manager.startup_nodes[name] = _AskedNode(node, manager, ranges)
+        manager.startup_nodes[name] = _ShorteningNode(node, manager, ranges)
     try:
         yield
     finally:
         manager.require_full_coverage = required
         for name, node in manager.startup_nodes.items():
-            if isinstance(node, _AskedNode):
+            if isinstance(node, _ShorteningNode):
                 manager.startup_nodes[name] = node.original
         if ranges.shortened and manager.slots_cache is not earlier_table:
-            manager.slots_cache = ranges.extended(manager.slots_cache)
+            manager.slots_cache = ranges.extend_table(manager.slots_cache)
 
 
-class _AskedNode:
-    """Stands in for a startup node while an asynchronous manager asks for the slots."""
+class _ShorteningNode:
+    """Wraps a startup node of an asynchronous manager, and shortens its reply to CLUSTER SLOTS."""
 
     def __init__(self, original: Any, manager: Any, ranges: _Ranges) -> None:
         vars(self).update(original=original, _manager=manager, _ranges=ranges)

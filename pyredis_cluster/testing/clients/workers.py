@@ -1,4 +1,4 @@
-"""Tells the work that a test has left behind from threads that only wait for the next test's work."""
+"""Distinguishes work that a test has left running from idle threads that wait for a new job."""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ class Leftover:
     """In a thread pool, the call that was running. Later jobs of the thread belong to later tests."""
 
     def includes(self, frame: FrameType | None) -> bool:
-        """Whether this frame of the worker is part of the work."""
-        return self.job is None or self.job in _stack(frame)
+        """Return whether a worker that is executing `frame` is still doing this work."""
+        return self.job is None or self.job in _walk_stack(frame)
 
-    def has_ended_in(self, worker: object) -> bool:
-        """Whether `worker` is a thread that has finished this work."""
+    def is_finished_by(self, worker: object) -> bool:
+        """Return whether `worker` is a thread that has finished this work."""
         if not isinstance(worker, threading.Thread):
             return False
-        return worker not in threading.enumerate() or not self.includes(frame_of(worker))
+        return worker not in threading.enumerate() or not self.includes(innermost_frame(worker))
 
 
-def leftover_in(frame: FrameType | None, test: str) -> Leftover | None:
-    """The unfinished work of a thread whose innermost frame is `frame`. None if it waits for a job."""
+def find_leftover(frame: FrameType | None, test: str) -> Leftover | None:
+    """Return the unfinished work of the thread that is executing `frame`; None if it is idle."""
     callee = None
-    for caller in _stack(frame):
+    for caller in _walk_stack(frame):
         if _waits_for_job(caller):
             return None
         if _is_pool_without_backlog(caller):
@@ -50,13 +50,13 @@ def leftover_in(frame: FrameType | None, test: str) -> Leftover | None:
     return Leftover(test)
 
 
-def frame_of(thread: threading.Thread) -> FrameType | None:
-    """The innermost frame of a thread. None for a greenlet, or if the thread has ended."""
+def innermost_frame(thread: threading.Thread) -> FrameType | None:
+    """Return the innermost frame of a thread. None for a greenlet, or if the thread has ended."""
     return sys._current_frames().get(thread.ident or 0)
 
 
 def current_workers() -> list[object]:
-    """The thread of the caller, and its task if it has one."""
+    """Return the thread of the caller, and its task if it has one."""
     loop = asyncio.events._get_running_loop()
     task = asyncio.tasks.current_task(loop) if loop is not None else None
     if task is None:
@@ -64,13 +64,14 @@ def current_workers() -> list[object]:
     return [threading.current_thread(), task]
 
 
-def _stack(frame: FrameType | None) -> Iterator[FrameType]:
+def _walk_stack(frame: FrameType | None) -> Iterator[FrameType]:
     while frame is not None:
         yield frame
         frame = frame.f_back
 
 
 def _waits_for_job(frame: FrameType) -> bool:
+    """Return whether `frame` is a `Queue.get` that waits on an empty queue without a timeout."""
     if frame.f_code is not _QUEUE_GET:
         return False
     variables = frame.f_locals
@@ -80,6 +81,7 @@ def _waits_for_job(frame: FrameType) -> bool:
 
 
 def _is_pool_without_backlog(frame: FrameType) -> bool:
+    """Return whether `frame` is the main loop of a pool thread whose job queue is empty."""
     variable = _POOL_QUEUES.get((frame.f_globals.get("__name__", ""), frame.f_code.co_name))
     if variable is None:
         return False

@@ -1,4 +1,4 @@
-"""Lets other threads give an event loop work, which keeps its place among the events of sockets."""
+"""Lets other threads queue callbacks in an event loop, in order with its socket events."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyredis_cluster.server.net.inheritance import not_inherited
 
 
 class Mailbox:
-    """A queue of callbacks with a socket as its bell. Create and close it in the thread of `loop`.
+    """A callback queue that wakes `loop` through a socket. Create and close it in the thread of `loop`.
 
     With `call_soon_threadsafe`, a request in memory would overtake those that wait in sockets already.
     """
@@ -20,25 +20,25 @@ class Mailbox:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._callbacks: deque[Callable[[], None]] = deque()
-        self._bell, self._button = socket.socketpair()
-        for each in (self._bell, self._button):
+        self._reader, self._writer = socket.socketpair()
+        for each in (self._reader, self._writer):
             not_inherited(each).setblocking(False)
-        loop.add_reader(self._bell, self._empty)
+        loop.add_reader(self._reader, self._run_callbacks)
 
     def post(self, callback: Callable[[], None]) -> bool:
-        """Have the loop call `callback`. Return False if the loop has ended, or is another process's."""
+        """Queue `callback` for the loop. Return False if the loop has ended or is in the parent process."""
         self._callbacks.append(callback)
         try:
-            self._button.send(b"\0")
-        except BlockingIOError:  # The bell is ringing already.
+            self._writer.send(b"\0")
+        except BlockingIOError:  # The loop has unread wake-up bytes already.
             pass
         except OSError:
             return False
         return True
 
-    def _empty(self) -> None:
+    def _run_callbacks(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            self._bell.recv(4096)
+            self._reader.recv(4096)
         try:
             for _ in range(len(self._callbacks)):
                 self._callbacks.popleft()()
@@ -48,6 +48,6 @@ class Mailbox:
 
     def close(self) -> None:
         """Accept no more callbacks."""
-        self._loop.remove_reader(self._bell)
-        self._button.close()
-        self._bell.close()
+        self._loop.remove_reader(self._reader)
+        self._writer.close()
+        self._reader.close()

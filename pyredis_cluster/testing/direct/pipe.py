@@ -18,7 +18,7 @@ _WINDOW_BYTES: Final = 2 << 20
 
 
 def _ignore() -> None:
-    """Stand in for the listener of an end that has none."""
+    """Do nothing. This is the default of `PipeEnd.on_change`."""
 
 
 class PipeEnd:
@@ -74,15 +74,15 @@ class PipeEnd:
         inbox = self._inbox
         data = inbox.popleft() if inbox else b""
         if inbox or len(data) > most_bytes:
-            data = self._fit(data, most_bytes)
+            data = self._join_chunks(data, most_bytes)
         self._read_bytes += len(data)
         was_full = self._received_bytes - self._read_bytes + len(data) >= _WINDOW_BYTES
         if was_full:
             self.peer.on_change()
         return data
 
-    def _fit(self, first: bytes, most_bytes: int) -> bytes:
-        """Add later writes to the first one, and put back what exceeds `most_bytes`."""
+    def _join_chunks(self, first: bytes, most_bytes: int) -> bytes:
+        """Join `first` with later chunks up to `most_bytes`, and put the excess back."""
         data = bytearray(first)
         while self._inbox and len(data) < most_bytes:
             data += self._inbox.popleft()

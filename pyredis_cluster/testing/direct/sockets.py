@@ -32,7 +32,7 @@ class PipeSocket:
         self._loop = loop
         self._end = end
         self._timeout_s: float | None = None
-        self._has_sent_in_vain = False
+        self._has_sent_after_close = False
         self._waiters: list[LockType] = []
         """A lock for each thread that waits. Releasing it wakes that thread."""
         self._lock = RLock()
@@ -43,18 +43,18 @@ class PipeSocket:
         end.on_change = partial(_wake_all, self._waiters)
 
     def getsockname(self) -> Address:
-        """The made-up address of the client."""
+        """Return the made-up address of the client."""
         return self._end.address
 
     def getpeername(self) -> Address:
-        """The address of the server."""
+        """Return the address of the server."""
         return self._end.peer.address
 
     def setsockopt(self, *option: object) -> None:
-        """Accept an option. A pipe has no packets, and so none has an effect."""
+        """Ignore a socket option: none has an effect on a pipe."""
 
     def gettimeout(self) -> float | None:
-        """The time limit for each send and receive."""
+        """Return the time limit for each send and receive."""
         return self._timeout_s
 
     def settimeout(self, timeout_s: float | None) -> None:
@@ -67,14 +67,14 @@ class PipeSocket:
 
     def sendall(self, data: bytes | bytearray | memoryview) -> None:
         """Send data, and wait while the pipe is full. Raises OSError, and RuntimeError in a server's code."""
-        self._loop.refuse_client()
+        self._loop.refuse_reentrant_client()
         try:
             self._send(bytes(data))
         except BrokenPipeError:
             # Over TCP, the first write to a connection that the server has closed still succeeds.
-            if self._has_sent_in_vain:
+            if self._has_sent_after_close:
                 raise
-            self._has_sent_in_vain = True
+            self._has_sent_after_close = True
 
     def _send(self, data: bytes) -> None:
         end, sent_bytes = self._end, 0
@@ -89,37 +89,39 @@ class PipeSocket:
             sent_bytes += len(part)
             if sent_bytes == len(data):
                 return
-            self._require(lambda: end.room_bytes > 0)
+            self._wait_or_raise(lambda: end.room_bytes > 0)
         self._real.sendall(data[sent_bytes:])
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         """Wait for data, and return it; nothing at the end of the stream. Raises OSError."""
         end = self._end
         if not end.is_readable:
-            self._require(lambda: end.is_readable)
+            self._wait_or_raise(lambda: end.is_readable)
         with self._lock:
             if self._real is None:
                 return end.peek(size) if flags == socket.MSG_PEEK else end.read(size)
         return self._real.recv(size, flags)
 
     def recv_into(self, buffer: bytearray) -> int:
-        """Like `recv`, but put the data into `buffer`, and return its size."""
+        """Receive data into `buffer`, and return its size. Raises OSError."""
         data = self.recv(len(buffer))
         buffer[: len(data)] = data
         return len(data)
 
     def wait_for_input(self, timeout_s: float | None) -> bool:
-        """Wait for data, the end of the stream, or a move. Return whether that was in time."""
+        """Wait for data, the end of the stream, or a move to a real socket. Return False on timeout."""
         end = self._end
-        return end.is_readable or (timeout_s != 0 and self._wait(lambda: end.is_readable, timeout_s))
+        if end.is_readable:
+            return True
+        return timeout_s != 0 and self._wait(lambda: end.is_readable, timeout_s)
 
-    def _require(self, condition: Callable[[], bool]) -> None:
+    def _wait_or_raise(self, condition: Callable[[], bool]) -> None:
         """Wait for a condition. Raises TimeoutError, or BlockingIOError if the timeout is 0."""
         if not self._wait(condition, self._timeout_s):
             raise _system_error(errno.EAGAIN) if self._timeout_s == 0 else TimeoutError("timed out")
 
     def _wait(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
-        """Wait until a condition holds, or the pipe is out of use. Return whether that was in time."""
+        """Wait until `condition` holds, or the pipe is closed or replaced. Return False on timeout."""
         end_s = math.inf if timeout_s is None else monotonic() + timeout_s
         waiter = allocate_lock()
         self._waiters.append(waiter)
@@ -150,7 +152,7 @@ class PipeSocket:
             _wake_all(self._waiters)
 
     def has_moved(self) -> bool:
-        """Whether the connection uses a real socket."""
+        """Return whether the connection uses a real socket."""
         return self._real is not None
 
     def move_to_real_socket(self) -> socket.socket:

@@ -25,10 +25,10 @@ class PipeTransport(asyncio.Transport):
         self._end = end
         self._protocol: asyncio.Protocol | None = protocol
         self._unsent = bytearray()
-        self._is_due = False
+        self._is_scheduled = False
         self._is_reading = True
         self._is_closing = False
-        self._is_told_to_pause = False
+        self._is_protocol_paused = False
         self._has_seen_eof = False
         end.on_change = self._wake
         protocol.connection_made(self)
@@ -36,18 +36,21 @@ class PipeTransport(asyncio.Transport):
             self._wake()
 
     def _wake(self) -> None:
-        """Let the loop call `take_turn` in its next turn. Any thread may call this."""
-        if self._is_due:
+        """Schedule `handle_events_or_abort` in the loop. Any thread may call this."""
+        if self._is_scheduled:
             return
-        self._is_due = True
+        self._is_scheduled = True
         loop = self._loop
         is_own_thread = getattr(loop, "_thread_id", None) == get_ident()
         with contextlib.suppress(RuntimeError):  # The loop is closed.
-            (loop.call_soon if is_own_thread else loop.call_soon_threadsafe)(self.take_turn)
+            if is_own_thread:
+                loop.call_soon(self.handle_events_or_abort)
+            else:
+                loop.call_soon_threadsafe(self.handle_events_or_abort)
 
-    def take_turn(self) -> None:
-        """Call `handle_events` as a callback of the loop: an error of the protocol closes the connection."""
-        self._is_due = False
+    def handle_events_or_abort(self) -> None:
+        """Call `handle_events`, and close the connection if the protocol raises an error."""
+        self._is_scheduled = False
         try:
             self.handle_events()
         except Exception:
@@ -55,7 +58,7 @@ class PipeTransport(asyncio.Transport):
             raise
 
     def handle_events(self) -> None:
-        """Send what there is room for, and pass one read or the end of the stream to the protocol."""
+        """Flush unsent data, then pass one chunk of input, or the end of the stream, to the protocol."""
         end, protocol = self._end, self._protocol
         if self._unsent:
             self._flush()
@@ -80,7 +83,7 @@ class PipeTransport(asyncio.Transport):
             self._flush()
 
     def _flush(self) -> None:
-        """Move unsent data into the pipe, and pause or resume the protocol according to the rest."""
+        """Move unsent data into the pipe, then pause or resume the protocol by how much is left."""
         unsent = self._unsent
         while unsent and (room_bytes := self._end.room_bytes):
             data = bytes(unsent[:room_bytes])
@@ -89,14 +92,14 @@ class PipeTransport(asyncio.Transport):
         if self._is_closing and not unsent:
             self.abort()
         elif self._protocol is not None:
-            self._control_flow(self._protocol)
+            self._pause_or_resume_protocol(self._protocol)
 
-    def _control_flow(self, protocol: asyncio.Protocol) -> None:
-        if self._is_told_to_pause and len(self._unsent) <= _LOW_WATER_BYTES:
-            self._is_told_to_pause = False
+    def _pause_or_resume_protocol(self, protocol: asyncio.Protocol) -> None:
+        if self._is_protocol_paused and len(self._unsent) <= _LOW_WATER_BYTES:
+            self._is_protocol_paused = False
             protocol.resume_writing()
-        elif not self._is_told_to_pause and len(self._unsent) > _HIGH_WATER_BYTES:
-            self._is_told_to_pause = True
+        elif not self._is_protocol_paused and len(self._unsent) > _HIGH_WATER_BYTES:
+            self._is_protocol_paused = True
             protocol.pause_writing()
 
     def get_write_buffer_size(self) -> int:

@@ -17,25 +17,27 @@ from pyredis_cluster.testing.fakeredis_adapter.connections import (
     AsyncConnection,
     BlockingConnection,
     Mixin,
-    take_server,
+    pop_server,
 )
 
 
 class _Client(Mixin):  # type: ignore[misc]
-    """The real client creates its pool, with its usual retries and timeouts. Only the destination changes."""
+    """The base of the fake clients: a real client whose pool connects to a `FakeServer`."""
 
     _fake_connection: ClassVar[Any]
     _pool_class: ClassVar[Any]
     _real_class: ClassVar[Any]
 
     def __init__(self, *args: Any, single_connection_client: bool = False, **options: Any) -> None:
-        own = _take_own(options)
-        known = _parameters(self._real_class) | _parameters(own.get("client_class", self._real_class))
+        own = _pop_own_options(options)
+        known = _init_parameter_names(self._real_class) | _init_parameter_names(
+            own.get("client_class", self._real_class)
+        )
         options = {name: value for name, value in options.items() if name in known}  # as fakeredis does
         super().__init__(*args, **options)
         if options.get("connection_pool") is None:
             if pool_class := own.get("connection_pool_class"):
-                self.connection_pool: Any = _copy_as(pool_class, self.connection_pool, options)
+                self.connection_pool: Any = _copy_pool(pool_class, self.connection_pool, options)
             has_address = bool(args or options.get("host") or options.get("unix_socket_path"))
             self._redirect(self.connection_pool, own, is_shared=has_address)
         if single_connection_client:  # This connects at once, so the pool had to be redirected first.
@@ -45,7 +47,7 @@ class _Client(Mixin):  # type: ignore[misc]
     @classmethod
     def from_url(cls, url: str, *, single_connection_client: bool = False, **options: Any) -> Any:
         # Suites patch the inherited method with this one, so a call of it would never end.
-        own = _take_own(options)
+        own = _pop_own_options(options)
         pool = own.get("connection_pool_class", cls._pool_class).from_url(url, **options)
         cls._redirect(pool, own, is_shared=True)
         client = cls(connection_pool=pool, single_connection_client=single_connection_client)
@@ -54,34 +56,36 @@ class _Client(Mixin):  # type: ignore[misc]
 
     @classmethod
     def _redirect(cls, pool: Any, own: dict[str, Any], *, is_shared: bool) -> None:
+        """Make `pool` connect to the `FakeServer` that the options `own` select."""
         server_type = cls._fake_connection.library.__name__
         if server_type == "valkey" and own.get("server_type", server_type) != server_type:
             raise ValueError("server_type must be valkey")
-        server = take_server(pool.connection_kwargs | own, server_type, is_shared=is_shared)
+        server = pop_server(pool.connection_kwargs | own, server_type, is_shared=is_shared)
         pool.connection_kwargs["server"] = server
         pool.connection_class = own.get("connection_class", cls._fake_connection)
 
 
-def _take_own(options: dict[str, Any]) -> dict[str, Any]:
+def _pop_own_options(options: dict[str, Any]) -> dict[str, Any]:
+    """Remove the options that only fakeredis has from `options`, and return them."""
     names = (*OWN_OPTIONS, "connection_class", "connection_pool_class")
     return {name: options.pop(name) for name in names if name in options}
 
 
 @lru_cache(maxsize=16)
-def _parameters(client_class: Any) -> frozenset[str]:
+def _init_parameter_names(client_class: Any) -> frozenset[str]:
     return frozenset(inspect.signature(client_class.__init__).parameters)
 
 
-def _copy_as(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
-    """A pool of another class with the same settings, except for the handlers that are bound to `pool`."""
+def _copy_pool(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
+    """Create a `pool_class` with the settings of `pool`, except for the handlers bound to `pool`."""
     settings = {name: value for name, value in pool.connection_kwargs.items() if "_handler" not in name}
     if options.get("max_connections"):
         settings["max_connections"] = options["max_connections"]
     return pool_class(**settings)
 
 
-def _classes_for(library: Any, product: str, blocking: type, asynchronous: type) -> dict[str, type]:
-    """The classes for one client library, whose connections extend `blocking` and `asynchronous`."""
+def _build_classes(library: Any, product: str, blocking: type, asynchronous: type) -> dict[str, type]:
+    """Build the fake client and connection classes for one client library, by their names."""
     classes: dict[str, type] = {}
 
     def define(name: str, *bases: type, **attributes: object) -> type:
@@ -93,7 +97,7 @@ def _classes_for(library: Any, product: str, blocking: type, asynchronous: type)
     ):
         connection = define(f"{prefixes[0]}{product}Connection", *bases, library=library)
         real = getattr(module, product)
-        _parameters(real)  # before a test can patch its `__init__`
+        _init_parameter_names(real)  # before a test can patch its `__init__`
         attributes = {"_fake_connection": connection, "_pool_class": module.ConnectionPool}
         mixin = define(f"{prefixes[0]}{product}Mixin", _Client, _real_class=real, **attributes)
         for prefix in prefixes:
@@ -102,11 +106,11 @@ def _classes_for(library: Any, product: str, blocking: type, asynchronous: type)
 
 
 def client_classes() -> dict[str, type]:
-    """The classes by their names in fakeredis. Those for Valkey exist only if valkey-py is installed."""
-    classes = _classes_for(redis, "Redis", DirectConnection, AsyncDirectConnection)
+    """Return the fake classes by their names in fakeredis; those for Valkey only with valkey-py."""
+    classes = _build_classes(redis, "Redis", DirectConnection, AsyncDirectConnection)
     classes["FakeConnection"] = classes["FakeRedisConnection"]
     classes["FakeAsyncConnection"] = classes["FakeAsyncRedisConnection"]
     with contextlib.suppress(ModuleNotFoundError):
         valkey, asynchronous = map(importlib.import_module, ("valkey", "valkey.asyncio"))
-        classes |= _classes_for(valkey, "Valkey", valkey.Connection, asynchronous.Connection)
+        classes |= _build_classes(valkey, "Valkey", valkey.Connection, asynchronous.Connection)
     return classes

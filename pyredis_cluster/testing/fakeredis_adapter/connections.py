@@ -1,4 +1,4 @@
-"""Mixins that lead the connections of redis-py and valkey-py to a `FakeServer`, whatever their address."""
+"""Mixins that connect redis-py and valkey-py connections to a `FakeServer`, whatever their address."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from pyredis_cluster.testing.clients.direct import DirectConnection, connect_directly
-from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, server_at, unsupported
+from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, get_or_create_server, unsupported
 from pyredis_cluster.testing.loop_thread import SHARED
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _KEPT: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
 """Users of fakeredis need not close clients. A socket that is collected with its connection would warn."""
 
 
-def take_server(options: dict[str, Any], server_type: str, *, is_shared: bool = True) -> FakeServer:
+def pop_server(options: dict[str, Any], server_type: str, *, is_shared: bool = True) -> FakeServer:
     """Remove `OWN_OPTIONS` from the options of a connection, and return its server. Raises ValueError."""
     own = {name: options.pop(name) for name in OWN_OPTIONS if name in options}
     if missing := set(own.get("lua_modules") or ()) - _LUA_MODULES:
@@ -39,7 +39,7 @@ def take_server(options: dict[str, Any], server_type: str, *, is_shared: bool = 
     server: FakeServer | None = own.get("server")
     if server is None:
         address = options if is_shared else None
-        server = server_at(address, own.get("version"), own.get("server_type", server_type))
+        server = get_or_create_server(address, own.get("version"), own.get("server_type", server_type))
         server.connected = own.get("connected", server.connected)
     return server
 
@@ -70,7 +70,7 @@ class _Connection(Mixin):  # type: ignore[misc]
     """A subscriber does not wait for replies. So it lets the server catch up, which fakeredis never needs."""
 
     def __init__(self, **options: Any) -> None:
-        self._server = take_server(options, self.library.__name__)
+        self._server = pop_server(options, self.library.__name__)
         self._require_connected = partial(_require_connected, self._server, self.library.ConnectionError)
         plain = {name: value for name, value in options.items() if not name.startswith(("ssl_", "path"))}
         super().__init__(**plain | self._server._address)
@@ -82,6 +82,7 @@ class _Connection(Mixin):  # type: ignore[misc]
         return super().send_command(*args, **options)
 
     def _settle(self) -> None:
+        """For a subscriber, wait until the server has handled all requests that were sent."""
         if self._is_subscriber:
             SHARED.settle()
 
@@ -98,7 +99,7 @@ class BlockingConnection(_Connection):
 
     def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
-        self._server._follow_time()
+        self._server._forward_patched_time()
         super().send_packed_command(*args, **options)
         self._settle()
 
@@ -122,6 +123,7 @@ class BlockingConnection(_Connection):
         return super().read_response(*args, **options)
 
     def _require_readable(self) -> None:
+        """Raise ConnectionError if the server is disconnected and no reply is left to read."""
         if not (self._server.connected or self._has_data(0)):
             self.disconnect()
             self._require_connected()
@@ -140,23 +142,23 @@ class AsyncConnection(_Connection):
         self._require_connected()
         await super()._connect()
         self._stream_loop = asyncio.events.get_running_loop()
-        closer = _KEPT[self] = _closing(self._writer)
+        closer = _KEPT[self] = _close_with_loop(self._writer)
         await anext(closer)
 
     async def connect(self) -> None:
-        self._leave_other_loop()
+        self._drop_streams_of_other_loop()
         await super().connect()
 
     async def disconnect(self, *args: Any, **options: Any) -> None:
-        self._leave_other_loop()
+        self._drop_streams_of_other_loop()
         await super().disconnect(*args, **options)
         self._settle()
         self._is_subscriber = False
 
     async def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
-        self._leave_other_loop()
-        self._server._follow_time()
+        self._drop_streams_of_other_loop()
+        self._server._forward_patched_time()
         await super().send_packed_command(*args, **options)
         self._settle()
 
@@ -170,15 +172,16 @@ class AsyncConnection(_Connection):
                 await asyncio.tasks.sleep(0)
         return await super().read_response(*args, **options)
 
-    def _leave_other_loop(self) -> None:
+    def _drop_streams_of_other_loop(self) -> None:
+        """Forget streams that belong to another event loop, so that the client reconnects."""
         if self._stream_loop is not asyncio.events.get_running_loop():
             self._reader = self._writer = None
 
     def __del__(self) -> None:
-        """Leave the stream to `_closing`, without a warning."""
+        """Leave the stream to `_close_with_loop`, without a warning."""
 
 
-async def _closing(writer: asyncio.StreamWriter) -> AsyncIterator[None]:
+async def _close_with_loop(writer: asyncio.StreamWriter) -> AsyncIterator[None]:
     """Close a stream in its own event loop, when that loop ends or this generator is dropped."""
     try:
         yield

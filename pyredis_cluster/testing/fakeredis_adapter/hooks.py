@@ -8,7 +8,7 @@ import pytest
 
 from pyredis_cluster.testing.fakeredis_adapter.importer import Importer
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, Servers
-from pyredis_cluster.testing.fixtures.ini import options_of
+from pyredis_cluster.testing.fixtures.ini import read_fixture_options
 
 
 class AdapterHooks:
@@ -21,7 +21,7 @@ class AdapterHooks:
                 " Load that plugin later, with `pytest_plugins` in conftest.py"
             )
         try:
-            self._servers = FakeServer._servers = Servers(options_of(config, "redis_server", {}))
+            self._servers = FakeServer._servers = Servers(read_fixture_options(config, "redis_server", {}))
         except ValueError as error:
             raise pytest.UsageError(str(error)) from None
         importer = Importer()

@@ -31,7 +31,7 @@ _INTERNAL_CLASSES: Final = frozenset(
 
 
 class Importer(Loader):
-    """An entry of `sys.meta_path`.
+    """A `sys.meta_path` entry that provides the modules `fakeredis` and `fakeredis.aioredis`.
 
     Other modules and classes of fakeredis raise NotImplementedError, because a suite may take an ImportError
     as a reason to skip its tests, or to use a real server. Names that fakeredis lacks, too, are simply
@@ -48,7 +48,7 @@ class Importer(Loader):
         }
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        """The specification of a module of fakeredis; None for other packages."""
+        """Return the specification of a module of fakeredis; None for other packages."""
         if name in self._modules:
             return ModuleSpec(name, self, is_package=name == "fakeredis")
         if name.startswith(_INTERNAL_MODULES) and not name.endswith("__"):
@@ -56,8 +56,8 @@ class Importer(Loader):
         return None
 
     def exec_module(self, module: ModuleType) -> None:
-        """Fill the module."""
-        classes, refuse = self._modules[module.__name__], partial(_refuse, module.__name__)
+        """Fill the module with the adapter's classes."""
+        classes, refuse = self._modules[module.__name__], partial(_raise_missing_attribute, module.__name__)
         vars(module).update(classes, __all__=list(classes), __version__=_VERSION, __getattr__=refuse)
         importlib.import_module("fakeredis.aioredis")
 
@@ -69,7 +69,7 @@ class Importer(Loader):
             sys.modules.pop(name, None)
 
 
-def _refuse(module: str, name: str) -> NoReturn:
+def _raise_missing_attribute(module: str, name: str) -> NoReturn:
     if name.endswith("Valkey"):
         raise AttributeError(f"{module}.{name} needs the package valkey")
     if f"{module}.{name}" in _INTERNAL_CLASSES:

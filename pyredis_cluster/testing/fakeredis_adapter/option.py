@@ -15,7 +15,7 @@ _NAME: Final = "redis_replace_fakeredis"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Declare the option."""
+    """Declare `--redis-replace-fakeredis`."""
     parser.getgroup("redis", "Redis servers of pyredis-cluster").addoption(
         "--redis-replace-fakeredis",
         action="store_true",
@@ -27,16 +27,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.hookimpl(hookwrapper=True)  # A wrapper runs before pytest-django, which imports the settings.
 def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None, Any, None]:
     """Replace fakeredis before any conftest.py imports it."""
-    _replace(early_config, early_config.known_args_namespace)
+    _replace_fakeredis(early_config, early_config.known_args_namespace)
     yield
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Replace fakeredis if only a conftest.py names this plugin. Raises UsageError if it is too late."""
-    _replace(config, config.option)
+    _replace_fakeredis(config, config.option)
 
 
-def _replace(config: pytest.Config, options: object) -> None:
+def _replace_fakeredis(config: pytest.Config, options: object) -> None:
     if getattr(options, _NAME, False) and not config.pluginmanager.has_plugin(_NAME):
         from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
 

@@ -31,12 +31,15 @@ _STARTS_PER_COLLECTION: Final = 24
 
 
 def unsupported(feature: str) -> str:
-    """The message for a feature of fakeredis that the adapter lacks."""
+    """Return the message for a feature of fakeredis that the adapter lacks."""
     return f"--redis-replace-fakeredis does not support {feature}"
 
 
 class Servers:
-    """Runs a server for each `FakeServer` until that is garbage. `options` are those of the ini file."""
+    """Runs a server for each `FakeServer` until that is garbage collected.
+
+    `options` are those of the ini file.
+    """
 
     def __init__(self, options: Mapping[str, Any]) -> None:
         self.options = options
@@ -91,14 +94,14 @@ class FakeServer:
     def __init__(
         self, version: Version = None, server_type: str = "redis", config: Mapping[Any, Any] | None = None
     ) -> None:
-        name = _emulated(version, server_type)
+        name = _resolve_version(version, server_type)
         self.connected = True
-        self.version = _numbers(name)
+        self.version = _parse_version(name)
         self.server_type = server_type
         options: dict[str, Any] = {f"{server_type}_version": name}
         if server_type == "redis":
             options["modules"] = self._servers.options.get("modules", "all")
-        directives = {_text(key): _text(value) for key, value in (config or {}).items()}
+        directives = {_decode(key): _decode(value) for key, value in (config or {}).items()}
         if directives.get("aclfile"):
             directives = self._with_acl_file(directives)
         self._server = Server(config=_DIRECTIVES | directives, **options)
@@ -108,14 +111,17 @@ class FakeServer:
 
     @classmethod
     def get_server(cls, key: str, version: Version = None, server_type: str = "redis") -> FakeServer:
-        """The server with this key, which is created at first use and runs until the session ends."""
+        """Return the server with this key, which is created at first use and runs until the session ends."""
         with cls._map_lock:
             if key not in cls._servers_map:
                 cls._servers_map[key] = cls(version, server_type)
             return cls._servers_map[key]
 
     def _with_acl_file(self, directives: dict[str, Any]) -> dict[str, Any]:
-        """In fakeredis the file need not exist. Only a server with a `dir` uses the real disk."""
+        """Return `directives` with an ACL file on the real disk, which is created if it is missing.
+
+        fakeredis does not require the file to exist. Only a server with a `dir` uses the real disk.
+        """
         path = Path(directives.get("dir", ""), directives["aclfile"]).absolute()
         if not path.exists():
             path.touch()
@@ -123,7 +129,7 @@ class FakeServer:
         weakref.finalize(self, shutil.rmtree, directory, ignore_errors=True)
         return {"dir": directory, **directives, "aclfile": str(path)}
 
-    def _follow_time(self) -> None:
+    def _forward_patched_time(self) -> None:
         """Pass a patched `time.time` on to the server. Call this before each request.
 
         If the server read it, its periodic work would use up the values of a mock.
@@ -140,9 +146,9 @@ class FakeServer:
     def _upgrade(self, name: str) -> None:
         """Restart the server with its data as this version, if it is older. Raises StartError."""
         with self._map_lock:
-            if self.version < _numbers(name):
+            if self.version < _parse_version(name):
                 SHARED.run(self._restart_as(name))
-                self.version = _numbers(name)
+                self.version = _parse_version(name)
 
     async def _restart_as(self, name: str) -> None:
         node = self._server.nodes[0]
@@ -151,7 +157,7 @@ class FakeServer:
         await node.start()
 
     def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
-        """A TCP connection to the server, without `getaddrinfo`, which tests patch. Raises OSError."""
+        """Open a TCP connection to the server without `getaddrinfo`, which tests patch. Raises OSError."""
         sock = socket.socket()
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -166,26 +172,28 @@ class FakeServer:
         raise AttributeError(unsupported(f"FakeServer.{name}"))
 
 
-def server_at(address: Mapping[str, Any] | None, version: Version, server_type: str) -> FakeServer:
-    """The server that all clients with this `host` and `port` or `path` share; for None, a new one."""
-    name = _emulated(version, server_type)
+def get_or_create_server(address: Mapping[str, Any] | None, version: Version, server_type: str) -> FakeServer:
+    """Return the server that all clients of this address share; a new one if `address` is None."""
+    name = _resolve_version(version, server_type)
     if address is None:
         return FakeServer(name, server_type)
-    place = address.get("path") or f"{address.get('host', 'localhost')}:{address.get('port', 6379)}"
+    location = address.get("path") or f"{address.get('host', 'localhost')}:{address.get('port', 6379)}"
     # In fakeredis, a client without a version shares its server with those that ask for version 7.
-    major = _emulated(version, server_type, default=7 if server_type == "redis" else 8).partition(".")[0]
-    server = FakeServer.get_server(f"{place}:{server_type}:v{major}", name, server_type)
+    major = _resolve_version(version, server_type, default=7 if server_type == "redis" else 8).partition(".")[
+        0
+    ]
+    server = FakeServer.get_server(f"{location}:{server_type}:v{major}", name, server_type)
     if version is None:
         server._upgrade(name)
     return server
 
 
-def _numbers(name: str) -> tuple[int, ...]:
+def _parse_version(name: str) -> tuple[int, ...]:
     return tuple(map(int, name.split(".")))
 
 
-def _emulated(version: Version, server_type: str, default: Version = None) -> str:
-    """The name of a version. A major version stands for its newest release. Raises ValueError.
+def _resolve_version(version: Version, server_type: str, default: Version = None) -> str:
+    """Return the emulated version for `version`, or the newest of a major one. Raises ValueError.
 
     Without any version it is the newest, because fakeredis offers new commands by default.
     """
@@ -193,7 +201,8 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
         reason = unsupported("types other than 'redis' and 'valkey'")
         raise ValueError(f"Unsupported server type: {server_type}; {reason}")
     version = version or _configured_version(server_type) or default or names[-1]
-    wanted = (list(map(str, version)) if isinstance(version, tuple) else str(version).split("."))[:2]
+    parts = list(map(str, version)) if isinstance(version, tuple) else str(version).split(".")
+    wanted = parts[:2]
     for name in reversed(names):
         if name.split(".")[: len(wanted)] == wanted:
             return name
@@ -201,12 +210,12 @@ def _emulated(version: Version, server_type: str, default: Version = None) -> st
     raise ValueError(unsupported(with_nearest(refusal, ".".join(wanted), names)))
 
 
-def _text(value: Any) -> Any:
+def _decode(value: Any) -> Any:
     return value.decode("utf-8", "surrogateescape") if isinstance(value, bytes) else value
 
 
 def _configured_version(server_type: str) -> str:
-    """The version that the options of the fixtures give this type of server; empty if they give none."""
+    """Return the version that the ini options set for this type of server; empty if they set none."""
     options = FakeServer._servers.options
     directives = with_version({}, options.get("redis_version"), options.get("valkey_version"))
     return str(directives.get(f"{server_type}-version", ""))

@@ -43,7 +43,7 @@ class TcpFakeServer(ThreadingTCPServer):
                 join = start_thread(lambda: _relay_replies(upstream, request), "pyredis-cluster relay")
                 with contextlib.suppress(OSError):
                     while (data := request.recv(_CHUNK_BYTES)) and self.fake_server.connected:
-                        self.fake_server._follow_time()
+                        self.fake_server._forward_patched_time()
                         upstream.sendall(data)
                 _shut_down(upstream, socket.SHUT_WR)
                 join()

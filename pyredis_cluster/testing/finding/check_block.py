@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.checker import Checker
 from pyredis_cluster.finders.cluster_check.report import Report
-from pyredis_cluster.testing.servers.base import profile_of
+from pyredis_cluster.testing.servers.base import load_hosted_profile
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 
@@ -26,11 +26,11 @@ class ClusterCheck:
     """
 
     def __init__(self, *, allow: Iterable[str] = (), hosted: str | os.PathLike[str] | None = None) -> None:
-        self._checker = Checker(AllowList(allow), None, profile_of(hosted))
+        self._checker = Checker(AllowList(allow), None, load_hosted_profile(hosted))
         self._checking = contextlib.ExitStack()
 
     def __enter__(self) -> ClusterCheck:
-        self._checking.enter_context(EVERYWHERE.by(self._checker))
+        self._checking.enter_context(EVERYWHERE.intercept_with(self._checker))
         return self
 
     def __exit__(self, *error: object) -> None:

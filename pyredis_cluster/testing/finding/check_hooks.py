@@ -23,7 +23,7 @@ from pyredis_cluster.testing.finding.choices import fakeredis_hint, option_value
 from pyredis_cluster.testing.finding.failures import Failures
 from pyredis_cluster.testing.finding.forked_tests import ForkedTests
 from pyredis_cluster.testing.fixtures.ini_values import option_path
-from pyredis_cluster.testing.servers.base import profile_of
+from pyredis_cluster.testing.servers.base import load_hosted_profile
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 ALLOW: Final = "redis_cluster_allow"
@@ -47,7 +47,7 @@ class CheckHooks:
         self._notes = list(self._baseline.problems)
         self._forked = ForkedTests(config, "Not fully checked, because their forked process sent no results:")
         checking = contextlib.ExitStack()
-        checking.enter_context(EVERYWHERE.by(self._checker))
+        checking.enter_context(EVERYWHERE.intercept_with(self._checker))
         config.add_cleanup(checking.close)
 
     @pytest.hookimpl(hookwrapper=True)
@@ -131,7 +131,7 @@ def _checker_of(config: pytest.Config, values: OptionValues) -> Checker:
     if service is not None and service.lower().endswith(".toml"):
         service = str(option_path(config, service))
     try:
-        profile = profile_of(service)
+        profile = load_hosted_profile(service)
     except ValueError as error:
         raise pytest.UsageError(f"{values.name_of(CHECK_FOR)}: {error}") from None
     try:

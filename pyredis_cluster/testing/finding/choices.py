@@ -22,11 +22,11 @@ from pyredis_cluster.finders.record.failures import AllowedErrors
 from pyredis_cluster.testing.finding.options import command_line_values
 from pyredis_cluster.testing.fixtures.ini_values import (
     configured_path,
-    lines_of,
-    raw_lines,
-    text_of,
-    truth_of,
-    unquoted,
+    parse_bool,
+    read_lines,
+    read_raw_lines,
+    read_text,
+    unquote,
 )
 
 _COMMENT_WITH_SPACE: Final = re.compile(r"(?:^|\s)[#;](?:\s.*)?$", re.DOTALL)
@@ -49,14 +49,14 @@ def _ini_setting(config: pytest.Config, option: Option[Any]) -> list[str] | str 
     key = option.key_in(FrontEnd.PYTEST)
     if option is CLUSTER_ALLOW:
         # The pattern of a key may begin with `#`, so a comment needs a space after that.
-        lines = [_COMMENT_WITH_SPACE.sub("", line) for line in raw_lines(config, key, " ")]
-        return [unquoted(line.strip()) for line in lines if line]
+        lines = [_COMMENT_WITH_SPACE.sub("", line) for line in read_raw_lines(config, key, " ")]
+        return [unquote(line.strip()) for line in lines if line]
     if option.is_repeatable:
-        return lines_of(config, key)
-    text = text_of(config, key)
+        return read_lines(config, key)
+    text = read_text(config, key)
     if not text:
         return None
-    return truth_of(key, text) if option.is_flag else text
+    return parse_bool(key, text) if option.is_flag else text
 
 
 def allowed_errors_of(values: OptionValues) -> AllowedErrors:

@@ -242,7 +242,7 @@ class PairTracer(Tracer):
             cleanup.callback(self._apply_thread_settings)
             cleanup.callback(self._starts[self._later_call].restore)
             cleanup.enter_context(gated(stage))
-            cleanup.enter_context(EVERYWHERE.by(stage))
+            cleanup.enter_context(EVERYWHERE.intercept_with(stage))
             cleanup.enter_context(self._guard.refusing())
             try:
                 self.obstacle = await self._from_each_start(stage)

@@ -51,7 +51,7 @@ def injector_in_place(
     )
     SHARED.before_stop = injector.cut_short
     try:
-        with connecting_for(point), EVERYWHERE.by(injector):
+        with connecting_for(point), EVERYWHERE.intercept_with(injector):
             try:
                 yield injector
             finally:

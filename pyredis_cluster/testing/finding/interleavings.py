@@ -131,7 +131,7 @@ async def _explore(
     count = 0
     failures: list[_FailingOrder] = []
     stage = Stage(calls, timeout_s, is_async=is_async)
-    with saved_data() as stage.reset, gated(stage), EVERYWHERE.by(stage):
+    with saved_data() as stage.reset, gated(stage), EVERYWHERE.intercept_with(stage):
         try:
             for plan in exploration:
                 if _has_enough_failures(failures, exploration.interruptions):

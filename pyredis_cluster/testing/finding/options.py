@@ -21,7 +21,7 @@ from pyredis_cluster.finders.options import (
     OptionValues,
     options_in,
 )
-from pyredis_cluster.testing.fixtures.ini import FIXTURES, keeps_data, port_of
+from pyredis_cluster.testing.fixtures.ini import FIXTURES, keeps_data, read_fixed_port
 from pyredis_cluster.testing.fixtures.ini_values import option_path
 
 if TYPE_CHECKING:
@@ -141,7 +141,7 @@ def _require_known_versions() -> None:
 
 def _refuse_shared_port(config: pytest.Config) -> None:
     has_workers = getattr(config.option, "dist", "no") != "no" and config.option.tx
-    if has_workers and any(port_of(config, fixture) for fixture in FIXTURES):
+    if has_workers and any(read_fixed_port(config, fixture) for fixture in FIXTURES):
         raise pytest.UsageError(
             "the checks and fault runs need a server for each xdist worker, but a fixed port is shared:"
             " run pytest with -n 0"

@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.data.undo_log import note_use
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders.callers import is_application
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
-from pyredis_cluster.testing.servers.interception import EVERYWHERE, call_in_thread_of
+from pyredis_cluster.testing.servers.interception import EVERYWHERE, call_in_server_thread
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.interceptor import Proceed
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def saved_data() -> Iterator[Callable[[], None]]:
     """A context with a function that restores the present data, as often as it is called."""
     saver = _Saver()
-    with EVERYWHERE.by(saver):
+    with EVERYWHERE.intercept_with(saver):
         yield saver.restore
 
 
@@ -54,7 +54,7 @@ class _Saver:
 
     def restore(self) -> None:
         for group, checkpoint in self._checkpoints.copy().items():
-            call_in_thread_of(group, checkpoint.restore)
+            call_in_server_thread(group, checkpoint.restore)
 
 
 def _note_keys(session: Session, entry: Entry, argv: Request) -> None:

@@ -166,17 +166,19 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         return BlockingSlotMigration(migration, self._thread, source, target)
 
     def add_node(self, *, replica_of: BlockingClusterNode | None = None) -> BlockingClusterNode:
-        """Start another node and introduce it to all others. Returns the node.
+        """Start another node, introduce it to all others, and return it.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
-        still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
-        `replica_of` is not a primary.
+        still be copying the data (see `wait_ready`).
+
+        Raises CommandError if `replica_of` is not a primary, StartError if the node cannot start, and
+        TimeoutError if it does not join in time.
         """
         unwrapped_replica_of = None if replica_of is None else self._unwrap(replica_of)
         return self._wrap(self._thread.run(self._group.add_node(replica_of=unwrapped_replica_of)))
 
     def remove_node(self, node: BlockingClusterNode) -> None:
-        """Kill a replica or a primary without slots, and let all running nodes forget it.
+        """Kill `node`, a replica or a primary without slots, and make all running nodes forget it.
 
         Raises ValueError for a primary that still has slots or replicas.
         """
@@ -186,12 +188,14 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
     def replace_node(
         self, node: BlockingClusterNode, *, pause_s: float = 0, grace_s: int = 5
     ) -> BlockingClusterNode:
-        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+        """Replace a node with a new one on another port, with maintenance notifications. Return the new one.
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
-        if the node is down, and TimeoutError.
+        seconds.
+
+        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint,
+        RuntimeError if `node` is down, and TimeoutError if the new node does not take over in time.
         """
         unwrapped_node = self._unwrap(node)
         return self._wrap(
@@ -239,11 +243,13 @@ class BlockingCluster(RemoteCluster[BlockingClusterNode]):
         )
 
     def fail_over(self, replica: BlockingClusterNode, *, force: bool = False, limit_s: float = 60.0) -> None:
-        """Let a replica take over from its primary (CLUSTER FAILOVER), and wait until it is a primary.
+        """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
 
-        With `force`, the old primary takes no part in this, so it may be down. Raises CommandError if the
-        node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
-        `limit_s` seconds.
+        With `force`, the replica does not wait for its primary, which may be down; writes that were not
+        replicated are lost.
+
+        Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
+        down, and TimeoutError after `limit_s` seconds.
         """
         unwrapped_replica = self._unwrap(replica)
         self._thread.run(self._group.fail_over(unwrapped_replica, force=force, limit_s=limit_s))
@@ -316,14 +322,14 @@ class BlockingSentinelGroup(RemoteSentinelGroup[BlockingNode]):
         self._thread.run(self._group.fail_over(limit_s))
 
     def add_node(self) -> BlockingNode:
-        """Start another replica, which may still be copying the data (see `wait_ready`). Returns it.
+        """Start another replica and return it. It may still be copying the data (see `wait_ready`).
 
-        Raises LookupError if no primary runs, and StartError.
+        Raises LookupError if no primary runs, and StartError if the replica cannot start.
         """
         return self._wrap(self._thread.run(self._group.add_node()))
 
     def remove_node(self, node: BlockingNode) -> None:
-        """Kill a replica or a sentinel, and let the sentinels forget it.
+        """Kill `node`, a replica or a sentinel, and make the sentinels forget it.
 
         Raises ValueError for the primary.
         """

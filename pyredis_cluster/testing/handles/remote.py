@@ -198,7 +198,7 @@ class RemoteSlotMigration(Generic[_ClusterNodeT]):
 
 
 class RemoteServerGroup(Generic[_NodeT]):
-    """Servers in another thread. A test controls each through an object of the class `node_type`."""
+    """A group of servers in another thread. Each node gets a handle of the class `node_type`."""
 
     def __init__(self, hosted: ServerGroup[Any], thread: LoopThread, node_type: type[_NodeT]) -> None:
         self._group = hosted
@@ -312,10 +312,10 @@ class RemoteCluster(RemoteServerGroup[_ClusterNodeT]):
     def partition(
         self, some: Iterable[_ClusterNodeT], others: Iterable[_ClusterNodeT], *, one_way: bool = False
     ) -> None:
-        """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
+        """Block all traffic between the nodes in `some` and those in `others`: cluster bus and replication.
 
-        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
-        sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
+        data arrives after `heal`. Clients still reach all nodes.
         """
         unwrapped_some = [self._unwrap(handle) for handle in some]
         unwrapped_others = [self._unwrap(handle) for handle in others]

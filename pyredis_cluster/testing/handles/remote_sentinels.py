@@ -74,10 +74,10 @@ class RemoteSentinelGroup(RemoteServerGroup[_NodeT]):
         return self._thread.call(self._group.snapshot)
 
     def partition(self, some: Iterable[_NodeT], others: Iterable[_NodeT], *, one_way: bool = False) -> None:
-        """Let no data pass between two groups of servers and sentinels.
+        """Block all traffic between the servers and sentinels in `some` and those in `others`.
 
-        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
-        sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
+        data arrives after `heal`. Clients still reach all nodes.
         """
         unwrapped_some = [self._unwrap(handle) for handle in some]
         unwrapped_others = [self._unwrap(handle) for handle in others]

@@ -24,7 +24,7 @@ from pyredis_cluster.server.errors import InitialDataError, StartError
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.loops import is_program_loop, running_loop
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
-from pyredis_cluster.testing.servers.node import Node, Surroundings, config_of
+from pyredis_cluster.testing.servers.node import Node, Surroundings, build_start_config
 from pyredis_cluster.testing.settings import refuse_file_as_seed
 
 if TYPE_CHECKING:
@@ -36,12 +36,12 @@ _NodeT = TypeVar("_NodeT", bound=Node)
 
 InitialDataFiles = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 
-_STARTS_TRIED = 5
-_COMPLAINTS_SHOWN = 10
+_START_ATTEMPTS = 5
+_WARNINGS_SHOWN = 10
 
 
-class _InTest(NodeHost[_NodeT]):
-    """Runs nodes in a test's process."""
+class _TestProcessHost(NodeHost[_NodeT]):
+    """The `NodeHost` for nodes that run in the test's own process."""
 
     def __init__(self, surroundings: Surroundings, new_node: Callable[[], _NodeT]) -> None:
         self.timeline, self.random = surroundings.timeline, surroundings.random
@@ -53,16 +53,17 @@ class _InTest(NodeHost[_NodeT]):
         return self._new_node()
 
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
+        """Run `start`. If it times out, add the latest warnings in the logs to the error."""
         try:
             await start()
         except TimeoutError as error:
             # Most likely the configuration keeps replicas from connecting, and the logs say why.
-            complaints = [line for line in self._log if " # " in line][-_COMPLAINTS_SHOWN:]
-            raise TimeoutError("\n".join(["the nodes were not ready in time", *complaints])) from error
+            warnings = [line for line in self._log if " # " in line][-_WARNINGS_SHOWN:]
+            raise TimeoutError("\n".join(["the nodes were not ready in time", *warnings])) from error
 
 
-def profile_of(hosted: str | os.PathLike[str] | None) -> Profile | None:
-    """Read the option `hosted`. Raises ValueError."""
+def load_hosted_profile(hosted: str | os.PathLike[str] | None) -> Profile | None:
+    """Load the profile that the option `hosted` names, if any. Raises ValueError."""
     if hosted is None:
         return None
     from pyredis_cluster.deployment.profiles.loading import load_profile
@@ -70,21 +71,23 @@ def profile_of(hosted: str | os.PathLike[str] | None) -> Profile | None:
     return load_profile(os.fspath(hosted))
 
 
-def paths_in(load: InitialDataFiles | None) -> list[str]:
-    """Read the option `load`. Raises TypeError."""
+def list_paths(load: InitialDataFiles | None) -> list[str]:
+    """Return the option `load` as a list of paths. Raises TypeError."""
     if isinstance(load, str | os.PathLike):
         return [os.fspath(load)]
     return [os.fspath(path) for path in load or ()]
 
 
-def _check_choices(choices: LoadChoices, files: Sequence[str]) -> None:
+def _check_load_choices(choices: LoadChoices, files: Sequence[str]) -> None:
+    """Raise ValueError for an invalid `load_db`, or for `load_...` options without `load`."""
     if choices.db is not None and (type(choices.db) is not int or choices.db < 0):
         raise ValueError(f"`load_db` must be the number of a database, not {choices.db!r}")
     if choices != LoadChoices() and not files:
         raise ValueError("`load_db`, `load_fresh_ttls` and `load_skip_errors` need `load`")
 
 
-def _remove(directory: str, owner_id: int) -> None:
+def _remove_directory(directory: str, owner_id: int) -> None:
+    """Delete a directory, but only in the process that created it."""
     if os.getpid() == owner_id:  # A forked process also runs finalizers when it exits.
         shutil.rmtree(directory, ignore_errors=True)
 
@@ -95,7 +98,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
     They listen on `ports`, or on `count` free ports. With `with_bus`, the cluster bus port of each server is
     free, too. Random decisions inside the servers follow from `seed`. With `tls`, all connections use TLS.
     With `endpoint`, a further free port follows the primary, which is replaced after `down_after_ms`.
-    With a `profile`, they stand in for that service, behind an endpoint. They start with the data in `load`.
+    With a `profile`, they emulate that service, behind an endpoint. They start with the data in `load`.
     """
 
     def __init__(
@@ -121,9 +124,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
         self._ports = ports
         self._with_bus = with_bus
         self._seed = seed
-        self._files_to_load = paths_in(load)
+        self._files_to_load = list_paths(load)
         self._load_choices = load_choices or LoadChoices()
-        _check_choices(self._load_choices, self._files_to_load)
+        _check_load_choices(self._load_choices, self._files_to_load)
         self.load_time_ms: int | None = None
         """The Unix time from which the TTLs in `load` count, if that is not the start."""
         self.load_summary = ""
@@ -139,11 +142,11 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     @abstractmethod
     def _deploy(self, node_host: NodeHost[_NodeT], ports: Sequence[int]) -> Deployment[_NodeT]:
-        """The deployment of nodes on these ports, which are not started yet."""
+        """Create the deployment and its nodes on these ports, without starting them."""
 
     @abstractmethod
     def _new_node(self, port: int) -> _NodeT:
-        """A server that is added later."""
+        """Create a node on this port, without starting it."""
 
     @property
     def deployment(self) -> Deployment[_NodeT]:
@@ -173,7 +176,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
 
     async def start(self) -> None:
         """Start all servers and wait until they are ready. Raises StartError with the reason."""
-        tries = _STARTS_TRIED if self._ports is None else 1
+        tries = _START_ATTEMPTS if self._ports is None else 1
         while True:
             self._surroundings = Surroundings(running_loop(), seed=self._seed, profile=self._profile)
             self._surroundings.checked_profile = EVERYWHERE.checked_profile
@@ -181,29 +184,31 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 self._surroundings.certificates = self._create_certificates()
             tries -= 1
             try:
-                node_host = _InTest(self._surroundings, lambda: self._new_node(self._free_ports(1)[0]))
+                node_host = _TestProcessHost(
+                    self._surroundings, lambda: self._new_node(self._reserve_ports(1)[0])
+                )
                 deployment = self._deployment = self._deploy(
-                    node_host, self._ports or self._free_ports(self._count)
+                    node_host, self._ports or self._reserve_ports(self._count)
                 )
                 if self._old_connections is not None:
-                    port = self._free_ports(1)[0]
+                    port = self._reserve_ports(1)[0]
                     deployment.endpoint = Endpoint(node_host, port, self._old_connections, self._down_after_s)
                 perform = Operations(deployment).perform
                 self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
                 await self._start_nodes()
             except InitialDataError:
-                self._end()
+                self._tear_down()
                 raise
             except StartError as error:
                 reasons = [line for node in self.nodes for line in node.log if " # " in line]
-                self._end()
+                self._tear_down()
                 # Another process may have taken a free port before the server could listen on it: try other
                 # ports.
                 if not tries:
                     raise StartError("\n".join(reasons) or str(error)) from error
             except BaseException:
-                self._end()
+                self._tear_down()
                 raise
             else:
                 for callback in EVERYWHERE.on_start:
@@ -211,31 +216,36 @@ class ServerGroup(ABC, Generic[_NodeT]):
                 return
 
     async def _start_nodes(self) -> None:
+        """Read the initial data, if any, and start the nodes."""
         if self._files_to_load:
-            await self._read_initial_data()
+            from pyredis_cluster.deployment.data_distribution import read_initial_data
+
+            self.deployment.distributor, self.load_summary = await read_initial_data(
+                self._files_to_load,
+                build_start_config(self.nodes[0]),
+                self._load_choices,
+                self.load_time_ms or self._data_time_ms(),
+                keeps_expiry_times=self.load_time_ms is None,
+            )
         await self.deployment.start()
 
-    async def _read_initial_data(self) -> None:
-        from pyredis_cluster.deployment.data_distribution import DataDistributor
-        from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
-
+    def _data_time_ms(self) -> int:
+        """Return the Unix time by which keys expire. It follows a test that has patched the clock."""
         clock = self.surroundings.clock
-        now_ms = self.load_time_ms or getattr(clock, "data_unix_ns", clock.unix_ns)() // 1_000_000
-        reader = InitialDataReader(config_of(self.nodes[0]), now_ms, choices=self._load_choices)
-        data, self.load_summary = await reader.read(self._files_to_load)
-        self.deployment.distributor = DataDistributor(data, keeps_expiry_times=self.load_time_ms is None)
+        now_ns: int = getattr(clock, "data_unix_ns", clock.unix_ns)()
+        return now_ns // 1_000_000
 
     def _create_certificates(self) -> Certificates:
         # Imported here, as most tests need no certificates.
         from pyredis_cluster.server.tls.certificates import create_certificates
 
         directory = tempfile.mkdtemp(prefix="pyredis-cluster-tls-")
-        self._remove_certificates = weakref.finalize(self, _remove, directory, os.getpid())
+        self._remove_certificates = weakref.finalize(self, _remove_directory, directory, os.getpid())
         return create_certificates(directory)
 
     async def stop(self) -> None:
-        """End all servers without saving anything."""
-        self._end()
+        """Stop all servers without saving anything."""
+        self._tear_down()
         # Let closed sockets and cancelled tasks finish before the test goes on.
         await asyncio.tasks.sleep(0)
 
@@ -281,14 +291,16 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """The latest lines of the logs of all servers. Each line begins with the port of its server."""
         return "\n".join(self.surroundings.log)
 
-    def _free_ports(self, count: int) -> list[int]:
+    def _reserve_ports(self, count: int) -> list[int]:
+        """Return `count` free ports, which stay reserved until the servers stop."""
         loop = self.surroundings.loop
         if is_program_loop(loop):
             return loop.free_ports(count)
         self._reservations.append(PortReservation(count, with_bus=self._with_bus))
         return self._reservations[-1].ports
 
-    def _end(self) -> None:
+    def _tear_down(self) -> None:
+        """Stop all nodes, and release their ports, certificates and network."""
         EVERYWHERE.groups.discard(self)
         if self._deployment is not None:
             self._deployment.end()

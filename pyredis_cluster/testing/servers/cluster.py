@@ -17,7 +17,7 @@ from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.execution.maintenance.replacement import Schedule
 from pyredis_cluster.testing.handles.blocking import BlockingCluster
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.cluster_node import ClusterNode, slot_of
 from pyredis_cluster.testing.servers.slot_migration import SlotMigration
 from pyredis_cluster.testing.settings import DirectiveValue, set_password_of_replicas, with_version
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from pyredis_cluster.deployment.profiles.profile import Profile
 
-_NOT_TO_SET = {
+_FORBIDDEN_DIRECTIVES = {
     "dir": "its files are in memory",
     "port": "use the `ports` argument",
     "cluster-enabled": "it is one",
@@ -41,10 +41,17 @@ def _has_refresh_interval(client_type: Any) -> bool:
     return _REFRESH_INTERVAL in inspect.signature(client_type).parameters
 
 
-def cluster_counts(primaries: int | None, replicas: int | None, profile: Profile | None) -> tuple[int, int]:
-    """The numbers of primaries and of replicas for each, for options of `Cluster`. Raises ValueError."""
+def resolve_cluster_size(
+    primaries: int | None, replicas: int | None, profile: Profile | None
+) -> tuple[int, int]:
+    """Return the numbers of primaries and of replicas per primary, with defaults filled in.
+
+    Raises ValueError if the profile does not allow a cluster of that size.
+    """
     if profile is None or profile.shape_among("cluster", "one_node_cluster") == "cluster":
-        return 3 if primaries is None else primaries, 1 if replicas is None else replicas
+        primaries = 3 if primaries is None else primaries
+        replicas = 1 if replicas is None else replicas
+        return primaries, replicas
     if primaries not in (None, 1) or replicas:
         profile.shape_among("cluster")
     return 1, 0
@@ -73,8 +80,8 @@ class Cluster(ServerGroup[ClusterNode]):
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
-    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
-    the dump, and `load_skip_errors` goes on after failing lines.
+    returns to their data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` skips lines that fail.
 
     With `endpoint=True`, `url` and `client` use one further address, which always leads to a running node,
     even after `replace_node` has replaced them all.
@@ -85,6 +92,7 @@ class Cluster(ServerGroup[ClusterNode]):
     Raises ValueError for impossible numbers of nodes or ports, for a directive that does not exist, and for
     the directives `dir`, `port` and `cluster-enabled`. The `with` block raises ValueError for a refused value
     of a directive, StartError if a node cannot start, and TimeoutError if the cluster is not ready in time.
+    A `seed` that names a file raises TypeError: use `load`.
     """
 
     def __init__(
@@ -107,14 +115,14 @@ class Cluster(ServerGroup[ClusterNode]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
-        profile = profile_of(hosted)
-        primaries, replicas_per_primary = cluster_counts(primaries, replicas_per_primary, profile)
+        profile = load_hosted_profile(hosted)
+        primaries, replicas_per_primary = resolve_cluster_size(primaries, replicas_per_primary, profile)
         if primaries < 1 or replicas_per_primary < 0:
             raise ValueError(
                 "a cluster needs at least one primary, and the number of replicas cannot be negative"
             )
         directives = with_version(config, redis_version, valkey_version, modules)
-        for name, reason in _NOT_TO_SET.items():
+        for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in directives:
                 raise ValueError(f"{name} of a cluster cannot be set: {reason}")
         count = primaries * (1 + replicas_per_primary)
@@ -233,9 +241,9 @@ class Cluster(ServerGroup[ClusterNode]):
         return [AsyncClusterNode(host, port) for host, port in self.startup_addresses]
 
     def client(self, **options: Any) -> RedisCluster:
-        """An asynchronous redis-py client of the cluster.
+        """Return an asynchronous redis-py client of the cluster.
 
-        Takes the options of `redis.asyncio.RedisCluster`. The password is set already.
+        Accepts the options of `redis.asyncio.RedisCluster`. The password is set already.
         """
         from pyredis_cluster.testing.clients.originals import AsyncRedisCluster
 
@@ -256,28 +264,32 @@ class Cluster(ServerGroup[ClusterNode]):
         return {**needed, **self.nodes[0].client_options(options)}
 
     async def add_node(self, *, replica_of: ClusterNode | None = None) -> ClusterNode:
-        """Start another node and introduce it to all others. Returns the node.
+        """Start another node, introduce it to all others, and return it.
 
         The new node is a primary without slots, or a replica of the node `replica_of`. Such a replica may
-        still be copying the data (see `wait_ready`). Raises StartError, TimeoutError, and CommandError if
-        `replica_of` is not a primary.
+        still be copying the data (see `wait_ready`).
+
+        Raises CommandError if `replica_of` is not a primary, StartError if the node cannot start, and
+        TimeoutError if it does not join in time.
         """
         return await self._cluster.add_node(replica_of)
 
     async def remove_node(self, node: ClusterNode) -> None:
-        """Kill a replica or a primary without slots, and let all running nodes forget it.
+        """Kill `node`, a replica or a primary without slots, and make all running nodes forget it.
 
         Raises ValueError for a primary that still has slots or replicas.
         """
         await self._cluster.remove_node(node)
 
     async def replace_node(self, node: ClusterNode, *, pause_s: float = 0, grace_s: int = 5) -> ClusterNode:
-        """Replace a node by a new one on another port, with maintenance notifications. Returns the new node.
+        """Replace a node with a new one on another port, with maintenance notifications. Return the new one.
 
         The new node copies the data and takes the role of `node`, and its place in `nodes`. Writes are paused
         for `pause_s` seconds. `node` is stopped when its clients have disconnected, or after `grace_s`
-        seconds. Raises CommandError without the directive `maint-notifications` or an endpoint, RuntimeError
-        if the node is down, and TimeoutError.
+        seconds.
+
+        Raises CommandError if there is neither the directive `maint-notifications` nor an endpoint,
+        RuntimeError if `node` is down, and TimeoutError if the new node does not take over in time.
         """
         successor, _ = await self._cluster.replace_node(node, Schedule(round(1000 * pause_s), grace_s))
         return successor
@@ -328,19 +340,21 @@ class Cluster(ServerGroup[ClusterNode]):
     def partition(
         self, some: Iterable[ClusterNode], others: Iterable[ClusterNode], *, one_way: bool = False
     ) -> None:
-        """Let no data pass between two groups of nodes, neither on the cluster bus nor in replication.
+        """Block all traffic between the nodes in `some` and those in `others`: cluster bus and replication.
 
-        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
-        sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
+        data arrives after `heal`. Clients still reach all nodes.
         """
         at_once(self._cluster.partition(list(some), list(others), one_way=one_way))
 
     async def fail_over(self, replica: ClusterNode, *, force: bool = False, limit_s: float = 60.0) -> None:
-        """Let a replica take over from its primary (CLUSTER FAILOVER), and wait until it is a primary.
+        """Promote `replica` with CLUSTER FAILOVER, and wait until it is a primary.
 
-        With `force`, the old primary takes no part in this, so it may be down. Raises CommandError if the
-        node refuses, for example because it is a primary, RuntimeError if it is down, and TimeoutError after
-        `limit_s` seconds.
+        With `force`, the replica does not wait for its primary, which may be down; writes that were not
+        replicated are lost.
+
+        Raises CommandError if the node refuses, for example because it is a primary, RuntimeError if it is
+        down, and TimeoutError after `limit_s` seconds.
         """
         await self._cluster.fail_over(replica, force=force, limit_s=limit_s)
 

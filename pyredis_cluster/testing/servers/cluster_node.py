@@ -22,7 +22,7 @@ class ClusterNode(Node):
 
     @property
     def cluster(self) -> RunningNode:
-        """The part of the running server that speaks to other nodes.
+        """The server's cluster driver, which talks to the other nodes.
 
         Raises RuntimeError if the node is down.
         """
@@ -59,9 +59,9 @@ class ClusterNode(Node):
         return list(ranges(self.core.state.myself.slots))
 
     def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client of this node alone, which raises `MovedError` for a redirection.
+        """Return an asynchronous redis-py client of this node alone. A redirection raises `MovedError`.
 
-        Takes the options of `redis.asyncio.Redis`. The server's password is set already.
+        Accepts the options of `redis.asyncio.Redis`. The server's password is set already.
         """
         from redis.asyncio import cluster
 
@@ -83,5 +83,5 @@ def slot_of(key: str | bytes | int) -> int:
 
 
 def view_of(node: ClusterNode) -> frozenset[tuple[str, str, bytes]]:
-    """All nodes of the cluster as `node` sees them: the id, the id of the primary, and the slots of each."""
+    """Return the id, the primary's id and the slots of each node of the cluster, as `node` sees them."""
     return frozenset((name, primary, bytes(slots)) for name, (primary, slots) in state_of(node).view.items())

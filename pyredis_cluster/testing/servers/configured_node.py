@@ -35,6 +35,7 @@ class ConfiguredNode(Node):
         self._write_file()
 
     def _write_file(self) -> None:
+        """Write the directives and the `sentinel` lines to the configuration file."""
         assert isinstance(self._disk, SimulatedDisk)
         lines = [line for name, value in self.directives.items() for line in directive_lines(name, value)]
         file = self._disk.create(_FILE)
@@ -65,7 +66,7 @@ class SentinelNode(ConfiguredNode):
         *,
         pace_ms: int,
     ) -> None:
-        """`lines` are configuration lines that begin with `sentinel`.
+        """Create a sentinel. `lines` are the configuration lines that begin with `sentinel`.
 
         The sentinel sends hellos every `pace_ms` milliseconds. If `down-after-milliseconds` is below a
         second, it also pings servers and queries other sentinels that often. From a second up it has the pace
@@ -93,7 +94,11 @@ class SentinelNode(ConfiguredNode):
         self.hurry_info(on)
 
     def hurry_info(self, on: bool) -> None:
-        """Ask the servers for INFO often, to notice soon that one is back; or every 10 s, as Redis does."""
+        """Set how often the sentinel sends INFO to the servers.
+
+        With `on` it polls quickly, to notice soon that a server is back. Otherwise it polls every 10 s, as
+        Redis does, unless `down-after-milliseconds` is below a second.
+        """
         is_quick = on or self._has_short_timeout
         self.view.periods.info_period_ms = 2 * self._pace_ms if is_quick else Periods().info_period_ms
 

@@ -1,4 +1,4 @@
-"""Shows a tool, such as the cluster check, the requests of all test servers of this process."""
+"""Lets a tool, such as the cluster check, see the requests of all test servers in this process."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.testing.servers.base import ServerGroup
 
 
-def call_in_thread_of(group: ServerGroup[Any], function: Callable[..., object], *args: object) -> None:
+def call_in_server_thread(group: ServerGroup[Any], function: Callable[..., object], *args: object) -> None:
     """Call a function that changes these servers. If they run in the shared thread, it is called there."""
     loop = group.surroundings.real_loop
     if SHARED.runs(loop) and current_loop() is not loop:
@@ -26,7 +26,7 @@ def call_in_thread_of(group: ServerGroup[Any], function: Callable[..., object], 
 
 
 class Interception:
-    """The running groups of servers, and the interceptors that each of their servers has."""
+    """Tracks the running server groups, and installs the active interceptors in all their servers."""
 
     def __init__(self) -> None:
         self.groups: WeakSet[ServerGroup[Any]] = WeakSet()
@@ -36,22 +36,26 @@ class Interception:
 
     @property
     def checked_profile(self) -> Profile | None:
-        """The service for which a check is running, if any."""
-        return next(filter(None, (getattr(each, "profile", None) for each in self.interceptors)), None)
+        """The profile of the provider check that is running, if any."""
+        for interceptor in self.interceptors:
+            profile: Profile | None = getattr(interceptor, "profile", None)
+            if profile:
+                return profile
+        return None
 
     @contextlib.contextmanager
-    def by(self, interceptor: Interceptor) -> Iterator[None]:
-        """A context in which `interceptor` gets the requests of all servers, also of those started later."""
-        self._set((*self.interceptors, interceptor))
+    def intercept_with(self, interceptor: Interceptor) -> Iterator[None]:
+        """Pass the requests of all servers to `interceptor` during the block, even of new servers."""
+        self._set_interceptors((*self.interceptors, interceptor))
         try:
             yield
         finally:
-            self._set(tuple(each for each in self.interceptors if each is not interceptor))
+            self._set_interceptors(tuple(each for each in self.interceptors if each is not interceptor))
 
-    def _set(self, interceptors: tuple[Interceptor, ...]) -> None:
+    def _set_interceptors(self, interceptors: tuple[Interceptor, ...]) -> None:
         self.interceptors = interceptors
         for group in list(self.groups):
-            call_in_thread_of(group, self._install, group)
+            call_in_server_thread(group, self._install, group)
 
     def _install(self, group: ServerGroup[Any]) -> None:
         for server in group.surroundings.servers:

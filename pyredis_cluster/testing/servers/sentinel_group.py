@@ -15,7 +15,7 @@ from pyredis_cluster.protocol.words import quote_word
 from pyredis_cluster.sentinel.initial_config import known_lines
 from pyredis_cluster.testing.handles.blocking import BlockingSentinelGroup
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.configured_node import ConfiguredNode, SentinelNode
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import (
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
 _PACE_MS = 200
 _ID_COUNT = 16**40
-_NOT_TO_SET = {"dir": "their files are in memory", "port": "use the `ports` argument"}
-_OF_MASTER = {
+_FORBIDDEN_DIRECTIVES = {"dir": "their files are in memory", "port": "use the `ports` argument"}
+_PER_PRIMARY_OPTIONS = {
     "down-after-milliseconds",
     "failover-timeout",
     "parallel-syncs",
@@ -46,7 +46,7 @@ _OF_MASTER = {
     "master-reboot-down-after-period",
     "primary-reboot-down-after-period",
 }
-_OF_ALL = {
+_GLOBAL_OPTIONS = {
     "announce-ip",
     "announce-port",
     "deny-scripts-reconfig",
@@ -57,10 +57,13 @@ _OF_ALL = {
 }
 
 
-def group_counts(replicas: int | None, sentinels: int | None, hosted: object) -> tuple[int, int]:
-    """The numbers of replicas and sentinels for these options of `SentinelGroup`."""
-    usual = (2, 3) if hosted is None else (1, 0)
-    return usual[0] if replicas is None else replicas, usual[1] if sentinels is None else sentinels
+def resolve_group_size(replicas: int | None, sentinels: int | None, hosted: object) -> tuple[int, int]:
+    """Return the numbers of replicas and sentinels, with defaults filled in."""
+    if replicas is None:
+        replicas = 2 if hosted is None else 1
+    if sentinels is None:
+        sentinels = 3 if hosted is None else 0
+    return replicas, sentinels
 
 
 class SentinelGroup(ServerGroup[Node]):
@@ -83,8 +86,8 @@ class SentinelGroup(ServerGroup[Node]):
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
-    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
-    the dump, and `load_skip_errors` goes on after failing lines.
+    returns to their data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` skips lines that fail.
 
     By default there are two replicas and three sentinels. With `sentinels=0` there are only a primary and its
     replicas. Connect with `primary.client()` then.
@@ -103,7 +106,7 @@ class SentinelGroup(ServerGroup[Node]):
     Raises ValueError for a wrong number of ports, for a directive that does not exist, and for the directives
     `dir` and `port`. The `with` block raises ValueError for a refused value of a directive, ConfigFileError
     for one in a `sentinel` line, StartError if a node cannot start, and TimeoutError if the nodes are not
-    ready in time.
+    ready in time. A `seed` that names a file raises TypeError: use `load`.
     """
 
     def __init__(
@@ -129,11 +132,11 @@ class SentinelGroup(ServerGroup[Node]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
-        if (profile := profile_of(hosted)) is not None:
+        if (profile := load_hosted_profile(hosted)) is not None:
             profile.shape_among("replicated")
             if sentinels:
                 raise ValueError("a hosted service has no sentinels")
-        replicas, sentinels = group_counts(replicas, sentinels, hosted)
+        replicas, sentinels = resolve_group_size(replicas, sentinels, hosted)
         count = 1 + replicas + sentinels
         super().__init__(
             count,
@@ -163,19 +166,19 @@ class SentinelGroup(ServerGroup[Node]):
         }
         for name, value in (sentinel_config or {}).items():
             option = name.replace("_", "-")
-            if option in _OF_MASTER or option in _OF_ALL:
+            if option in _PER_PRIMARY_OPTIONS or option in _GLOBAL_OPTIONS:
                 self._sentinel_options[option] = value
             else:
                 self._sentinel_directives.update(with_real_names({name: value}))
-        for name, reason in _NOT_TO_SET.items():
+        for name, reason in _FORBIDDEN_DIRECTIVES.items():
             if name in self._directives or name in self._sentinel_directives:
                 raise ValueError(f"{name} of servers with sentinels cannot be set: {reason}")
         # A node that listens only on, say, 127.0.0.2 still connects to others from 127.0.0.1. So it has to
         # announce the address on which it listens.
         if "bind" in self._directives:
-            self._directives.setdefault("replica-announce-ip", _host_of(self._directives))
+            self._directives.setdefault("replica-announce-ip", _bound_host(self._directives))
         if "bind" in self._sentinel_directives:
-            self._sentinel_options.setdefault("announce-ip", _host_of(self._sentinel_directives))
+            self._sentinel_options.setdefault("announce-ip", _bound_host(self._sentinel_directives))
         if "masterauth" in self._directives:
             self._sentinel_options.setdefault("auth-pass", self._directives["masterauth"])
 
@@ -223,11 +226,15 @@ class SentinelGroup(ServerGroup[Node]):
         return self._group.sentinels if self.nodes else []
 
     def _option_lines(self) -> list[str]:
-        return [
-            f"sentinel {name} {self.master_name + ' ' if name in _OF_MASTER else ''}"
-            + quote_word(directive_text(value).encode("utf-8", "surrogateescape")).decode()
-            for name, value in self._sentinel_options.items()
-        ]
+        """Return a `sentinel` line of the configuration file for each option of the sentinels."""
+        lines = []
+        for name, value in self._sentinel_options.items():
+            quoted = quote_word(directive_text(value).encode("utf-8", "surrogateescape")).decode()
+            if name in _PER_PRIMARY_OPTIONS:
+                lines.append(f"sentinel {name} {self.master_name} {quoted}")
+            else:
+                lines.append(f"sentinel {name} {quoted}")
+        return lines
 
     def snapshot(self) -> Data:
         """Copy the keys of the primary with their remaining TTL. O(data).
@@ -245,15 +252,15 @@ class SentinelGroup(ServerGroup[Node]):
         await self._group.restore(snapshot)
 
     async def add_node(self) -> ConfiguredNode:
-        """Start another replica, which may still be copying the data (see `wait_ready`). Returns it.
+        """Start another replica and return it. It may still be copying the data (see `wait_ready`).
 
-        Raises LookupError if no primary runs, and StartError.
+        Raises LookupError if no primary runs, and StartError if the replica cannot start.
         """
         node: ConfiguredNode = await self._group.add_node()
         return node
 
     async def remove_node(self, node: Node) -> None:
-        """Kill a replica or a sentinel, and let the sentinels forget it.
+        """Kill `node`, a replica or a sentinel, and make the sentinels forget it.
 
         Raises ValueError for the primary.
         """
@@ -300,9 +307,9 @@ class SentinelGroup(ServerGroup[Node]):
         return [(sentinel.host, sentinel.port) for sentinel in self.sentinels]
 
     def client(self, **options: Any) -> Redis:
-        """An asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
+        """Return an asynchronous redis-py client of the endpoint, or else one that asks the sentinels.
 
-        Takes the options of `redis.asyncio.Redis`. The passwords are set already.
+        Accepts the options of `redis.asyncio.Redis`. The passwords are set already.
         """
         from pyredis_cluster.testing.clients.originals import AsyncRedis
         from pyredis_cluster.testing.clients.sentinels import AsyncPrimaryClient
@@ -316,9 +323,9 @@ class SentinelGroup(ServerGroup[Node]):
         return client
 
     def sentinel_client(self, **options: Any) -> Sentinel:
-        """An asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
+        """Return an asynchronous redis-py `Sentinel`, for `slave_for` and other methods.
 
-        Takes the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
+        Accepts the options of `redis.asyncio.sentinel.Sentinel`. The passwords are set already.
         """
         from pyredis_cluster.testing.clients.originals import AsyncSentinel
 
@@ -337,10 +344,10 @@ class SentinelGroup(ServerGroup[Node]):
         return options
 
     def partition(self, some: Iterable[Node], others: Iterable[Node], *, one_way: bool = False) -> None:
-        """Let no data pass between two groups of servers and sentinels.
+        """Block all traffic between the servers and sentinels in `some` and those in `others`.
 
-        With `one_way` only data from `some` to `others` is held back. Connections stay open, and what was
-        sent arrives after `heal`. Clients still reach all nodes.
+        With `one_way`, only data from `some` to `others` is held back. Connections stay open, and the held
+        data arrives after `heal`. Clients still reach all nodes.
         """
         at_once(self._group.partition(list(some), list(others), one_way=one_way))
 
@@ -361,5 +368,6 @@ class SentinelGroup(ServerGroup[Node]):
         await self._group.wait_ready(limit_s)
 
 
-def _host_of(directives: Mapping[str, DirectiveValue]) -> str:
+def _bound_host(directives: Mapping[str, DirectiveValue]) -> str:
+    """Return the address at which clients reach a node with this `bind` directive."""
     return client_host(directive_text(directives["bind"]).split())

@@ -10,7 +10,7 @@ from pyredis_cluster.deployment.node_host import NodeHost
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.testing.handles.blocking import BlockingServer
 from pyredis_cluster.testing.loop_thread import SHARED
-from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, profile_of
+from pyredis_cluster.testing.servers.base import InitialDataFiles, ServerGroup, load_hosted_profile
 from pyredis_cluster.testing.servers.node import Node
 from pyredis_cluster.testing.settings import DirectiveValue, with_version
 
@@ -44,6 +44,7 @@ class ServerNode(Node):
 
 
 def _has_loaded_files(node: Node) -> bool:
+    """Return whether the server found data, or an RDB file, in its directory at the start."""
     state = node.server.state
     if state.keyspace.key_count() or state.function_libraries or state.modules.restoring_requests():
         return True
@@ -65,8 +66,8 @@ class Server(ServerGroup[ServerNode]):
     `modules="json,search"`, `"all"` or `"none"` chooses its modules; by default only Redis 8 has them.
 
     `load` names an RDB file, an AOF, a data folder or a file of commands, or a list of them. Each reset
-    returns to their data. `load_db` takes only that database, `load_fresh_ttls` counts TTLs from the time of
-    the dump, and `load_skip_errors` goes on after failing lines.
+    returns to their data. `load_db` loads only that database, `load_fresh_ttls` counts TTLs from the time of
+    the dump, and `load_skip_errors` skips lines that fail.
 
     With `endpoint=True`, `url` names a further port. For one that follows a failover, the server needs a
     replica: `SentinelGroup(replicas=1, sentinels=0, endpoint=True)`.
@@ -76,7 +77,7 @@ class Server(ServerGroup[ServerNode]):
 
     Raises ValueError for a directive that does not exist, for `port` in `config`, and for a `dir` that does
     not exist. The `with` block raises ValueError for a refused value of a directive, and StartError if the
-    server cannot start.
+    server cannot start. A `seed` that names a file raises TypeError: use `load`.
     """
 
     def __init__(
@@ -96,7 +97,7 @@ class Server(ServerGroup[ServerNode]):
         load_fresh_ttls: bool = False,
         load_skip_errors: bool = False,
     ) -> None:
-        profile = profile_of(hosted)
+        profile = load_hosted_profile(hosted)
         self._is_cluster = profile is not None and "replicated" not in profile.shapes
         ports = [port] if port else None
         super().__init__(

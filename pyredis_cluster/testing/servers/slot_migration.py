@@ -1,4 +1,4 @@
-"""The migration of a slot as a test in Python sees it: by MIGRATE, with the errors of redis-py."""
+"""Slot migration for the Python API, which sends MIGRATE through redis-py and raises its errors."""
 
 from __future__ import annotations
 

@@ -32,12 +32,12 @@ class SimulatedClient(asyncio.Protocol):
         return client
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Called by asyncio when the connection is open."""
+        """Keep the transport of the new connection."""
         assert isinstance(transport, asyncio.Transport)
         self._transport = transport
 
     def data_received(self, data: bytes) -> None:
-        """Called by asyncio with received bytes."""
+        """Parse replies, and pass each to the call that waits for it."""
         self._reader.feed(data)
         while self._waiting and (reply := self._reader.gets()) is not False:
             future = self._waiting.pop(0)
@@ -45,7 +45,7 @@ class SimulatedClient(asyncio.Protocol):
                 future.set_result(reply)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Called by asyncio when the connection has ended."""
+        """Fail all waiting calls with ConnectionResetError."""
         self._transport = None
         for future in self._waiting:
             if not future.done():
@@ -66,7 +66,7 @@ class SimulatedClient(asyncio.Protocol):
             raise ConnectionResetError("the connection is gone")
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self._waiting.append(future)
-        self._transport.write(encode_requests([[_word(word) for word in words]]))
+        self._transport.write(encode_requests([[_encode_word(word) for word in words]]))
         async with asyncio.timeout(timeout_s):
             return await future
 
@@ -76,5 +76,5 @@ class SimulatedClient(asyncio.Protocol):
             self._transport.abort()
 
 
-def _word(word: bytes | str | int) -> bytes:
+def _encode_word(word: bytes | str | int) -> bytes:
     return word if isinstance(word, bytes) else str(word).encode()

@@ -18,9 +18,9 @@ class SimulatedClock:
         self.skew_s = 0.0
 
     def unix_ns(self) -> int:
-        """Wall-clock time in nanoseconds since 1970. It may jump."""
+        """Return the wall-clock time in nanoseconds since 1970. It may jump."""
         return self._epoch_ns + int((self._loop.time() + self.skew_s) * 1e9)
 
     def monotonic_ns(self) -> int:
-        """Nanoseconds on a clock that never goes back. Only differences have a meaning."""
+        """Return nanoseconds on a clock that never goes back. Only differences have a meaning."""
         return int(self._loop.time() * 1e9)

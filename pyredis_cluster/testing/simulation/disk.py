@@ -107,7 +107,7 @@ class SimulatedDisk:
     def create(self, path: str) -> SimulatedFile:
         """Create an empty file. An existing one is emptied. Raises OSError."""
         self.check_writable("open")
-        content = self._files.get(path) or self._make(path)
+        content = self._files.get(path) or self._create_content(path)
         content.data.clear()
         content.synced_size = 0
         return SimulatedFile(self, content)
@@ -115,9 +115,9 @@ class SimulatedDisk:
     def append_to(self, path: str) -> SimulatedFile:
         """Open a file to append to it. It is created if it does not exist. Raises OSError."""
         self.check_writable("open")
-        return SimulatedFile(self, self._files.get(path) or self._make(path))
+        return SimulatedFile(self, self._files.get(path) or self._create_content(path))
 
-    def _make(self, path: str) -> _Content:
+    def _create_content(self, path: str) -> _Content:
         if posixpath.dirname(path) not in self._directories:
             raise FileNotFoundError(errno.ENOENT, "No such file or directory")
         content = self._files[path] = _Content()
@@ -135,28 +135,31 @@ class SimulatedDisk:
             raise PermissionError(errno.EACCES, "The file is open")
 
     def read(self, path: str) -> bytes:
-        """The content of a file. Raises OSError."""
+        """Return the content of a file. Raises OSError."""
         return bytes(self._content(path).data)
 
     def read_head(self, path: str, size: int) -> bytes:
-        """The first `size` bytes of a file, or all if it is shorter. Raises OSError."""
+        """Return the first `size` bytes of a file, or all if it is shorter. Raises OSError."""
         return bytes(self._content(path).data[:size])
 
     def synced(self, path: str) -> bytes:
-        """The part of a file that survives a power failure, if its directory is synced. Raises OSError."""
+        """Return the part of a file that survives a power failure, if its directory is synced.
+
+        Raises OSError.
+        """
         content = self._content(path)
         return bytes(content.data[: content.synced_size])
 
     def size(self, path: str) -> int:
-        """The length of a file in bytes. Raises OSError."""
+        """Return the length of a file in bytes. Raises OSError."""
         return len(self._content(path).data)
 
     def exists(self, path: str) -> bool:
-        """Whether a file or directory exists."""
+        """Return whether a file or directory exists."""
         return path in self._files or path in self._directories
 
     def names(self, directory: str) -> list[str]:
-        """The names of the files in a directory; none if it does not exist."""
+        """Return the names of the files in a directory; none if it does not exist."""
         return [posixpath.basename(path) for path in self._files if posixpath.dirname(path) == directory]
 
     def make_directory(self, path: str) -> None:
@@ -174,7 +177,7 @@ class SimulatedDisk:
             raise BlockingIOError(errno.EAGAIN, "Resource temporarily unavailable", "lock")
         if path not in self._files:
             self.check_writable()
-            self._make(path)
+            self._create_content(path)
         return SimulatedLockedFile(self, path)
 
     def replace(self, source: str, target: str) -> None:
@@ -256,7 +259,7 @@ class SimulatedLockedFile:
         disk.locks[path] = None
 
     def read(self) -> bytes:
-        """The content of the file, b"" if it was just created. Raises OSError."""
+        """Return the content of the file, b"" if it was just created. Raises OSError."""
         return self._disk.read(self._path)
 
     def replace(self, content: bytes, *, sync: bool) -> None:
@@ -307,7 +310,7 @@ class SimulatedFile:
         self._content.data += data
 
     def size(self) -> int:
-        """The present length of the file in bytes."""
+        """Return the present length of the file in bytes."""
         return len(self._content.data)
 
     def truncate(self, size: int) -> None:

@@ -53,7 +53,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         self.set_exception_handler(self._note_failure)
 
     def time(self) -> float:
-        """Virtual seconds since the loop was made."""
+        """Return the virtual seconds since the loop was created."""
         return self._now_s
 
     def call_at(
@@ -73,7 +73,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         self._now_s = max(self._now_s, to_s)
 
     def next_long_timer_s(self) -> float:
-        """When the next long timer (set more than a second ahead) is due; infinity if there is none.
+        """Return when the next long timer (set over a second ahead) is due; infinity if there is none.
 
         Shorter timers are ignored: they are for the work that servers repeat many times a second.
         """
@@ -101,9 +101,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
             while timers and timers[0][2].cancelled():
                 heapq.heappop(timers)
             if not timers:
-                raise self._deadlock("nothing is left to do, and nothing will happen any more")
+                raise self._deadlock_error("nothing is left to do, and nothing will happen any more")
             if timers[0][0] > self.limit_s:
-                raise self._deadlock(f"this has not ended within limit_s={self.limit_s:g} s of virtual time")
+                raise self._deadlock_error(
+                    f"this has not ended within limit_s={self.limit_s:g} s of virtual time"
+                )
             self._now_s = max(self._now_s, timers[0][0])
         end_s = self._now_s + _SOON_S
         while timers and timers[0][0] <= end_s:
@@ -115,7 +117,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
             if not handle.cancelled():
                 handle._run()
 
-    def _deadlock(self, what: str) -> DeadlockError:
+    def _deadlock_error(self, what: str) -> DeadlockError:
         waiting = who_waits(self)
         return DeadlockError(f"{what}. Who waits:\n{waiting}" if waiting else what)
 

@@ -75,7 +75,7 @@ class NetworkWorld:
             self._qualities[source, target] = quality
 
     def quality_of(self, source: str, target: str) -> LinkQuality:
-        """The quality of the link from `source` to `target`."""
+        """Return the quality of the link from `source` to `target`."""
         return self._qualities.get((source, target), self.quality)
 
     def delay_s(self, source: str, target: str, size: int) -> float:
@@ -113,13 +113,13 @@ class NetworkWorld:
             pipe.go_on()
 
     def passes(self, source: str, target: str) -> bool:
-        """Whether bytes get from `source` to `target` now."""
+        """Return whether bytes get from `source` to `target` now."""
         return (source, target) not in self._cuts
 
     # Methods for the hosts themselves
 
     def host(self, address: str) -> SimulatedNetwork:
-        """The network as seen from the host with this address."""
+        """Return the network as seen from the host with this address."""
         return SimulatedNetwork(self, address)
 
     def lose_power(self, address: str) -> None:
@@ -138,14 +138,16 @@ class NetworkWorld:
 
         Its peers see the end of their connections, or nothing if `silently`.
         """
-        for place in [place for place in self.listeners if place[0] == address]:
-            del self.listeners[place]
+        for listen_address in [
+            listen_address for listen_address in self.listeners if listen_address[0] == address
+        ]:
+            del self.listeners[listen_address]
         for transport in [pipe.receiver for pipe in self.pipes if pipe.target == address]:
             if transport is not None:
                 transport.vanish(silently=silently)
 
     def has_power(self, address: str) -> bool:
-        """Whether a host is turned on."""
+        """Return whether a host is turned on."""
         return address not in self._silent
 
     def free_port(self, address: str) -> int:
@@ -184,10 +186,10 @@ class SimulatedNetwork(Network):
         """
         if address not in ("*", "0.0.0.0", "127.0.0.1", self.address):
             raise OSError(errno.EADDRNOTAVAIL, "Cannot assign requested address", "bind")
-        place = (self.address, port or self.world.free_port(self.address))
-        if place in self.world.listeners:
+        listen_address = (self.address, port or self.world.free_port(self.address))
+        if listen_address in self.world.listeners:
             raise OSError(errno.EADDRINUSE, "Address already in use", "bind")
-        return LocalAccepting(self.world.listeners, place, factory)
+        return LocalAccepting(self.world.listeners, listen_address, factory)
 
     def resolve(self, host: str, *, by_name: bool) -> str | None:
         """Return the IP address of `host`, or None if it cannot be resolved.
@@ -240,8 +242,8 @@ class SimulatedNetwork(Network):
 def connected_pair(
     world: NetworkWorld, local: Address, remote: Address
 ) -> tuple[SimulatedTransport, SimulatedTransport]:
-    """The transports at both ends of a new connection."""
+    """Return the transports at both ends of a new connection."""
     forth, back = Pipe(world, local[0], remote[0]), Pipe(world, remote[0], local[0])
-    return SimulatedTransport(world, forth, back, local, remote), SimulatedTransport(
-        world, back, forth, remote, local
-    )
+    local_end = SimulatedTransport(world, forth, back, local, remote)
+    remote_end = SimulatedTransport(world, back, forth, remote, local)
+    return local_end, remote_end

@@ -58,6 +58,7 @@ class Pipe:
             )
 
     def _deliver(self) -> None:
+        """Pass the bytes that are due to the receiver, if the link works and the receiver is reading."""
         self._timer = None
         world, receiver = self._world, self.receiver
         if not world.passes(self.source, self.target) or not world.has_power(self.target):
@@ -150,7 +151,7 @@ class SimulatedTransport(asyncio.Transport):
             self.close()
 
     def sent(self) -> None:
-        """Called when the receiver has taken bytes: let the protocol write again if it had to pause."""
+        """Resume a paused protocol if the receiver has taken enough bytes."""
         if self._is_paused and self._out.bytes <= _WINDOW_BYTES // 2 and self._protocol is not None:
             self._is_paused = False
             self._protocol.resume_writing()
@@ -176,11 +177,11 @@ class SimulatedTransport(asyncio.Transport):
             self._in.go_on()
 
     def is_reading(self) -> bool:
-        """Whether received data is delivered."""
+        """Return whether received data is delivered."""
         return self._is_reading
 
     def get_write_buffer_size(self) -> int:
-        """How many written bytes wait because the buffers of the network are full."""
+        """Return how many written bytes wait because the buffers of the network are full."""
         return max(self._out.bytes - _WINDOW_BYTES, 0)
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
@@ -191,11 +192,11 @@ class SimulatedTransport(asyncio.Transport):
         self._most_buffered = 0 if high is None else high
 
     def is_closing(self) -> bool:
-        """Whether the connection is closed or about to be."""
+        """Return whether the connection is closed or about to be."""
         return self._is_closing
 
     def get_protocol(self) -> asyncio.BaseProtocol:
-        """The protocol of this end."""
+        """Return the protocol of this end."""
         return cast(asyncio.BaseProtocol, self._protocol)
 
     def close(self) -> None:
@@ -221,7 +222,7 @@ class SimulatedTransport(asyncio.Transport):
         """
         if self._is_lost:
             return
-        told = self._is_closing
+        was_closed_by_protocol = self._is_closing
         self._is_closing = True
         self._detach()
         if silently:
@@ -230,8 +231,8 @@ class SimulatedTransport(asyncio.Transport):
             # Let the written data arrive before the end of the stream: when a process ends, the operating
             # system still sends what the process has written.
             self._out.send(b"")
-        if told:
-            self._world.loop.call_soon(self._tell, None)
+        if was_closed_by_protocol:
+            self._world.loop.call_soon(self._report_loss, None)
 
     def lose(self, error: Exception | None) -> None:
         """Break the connection with an error."""
@@ -243,7 +244,7 @@ class SimulatedTransport(asyncio.Transport):
     def _finish(self, error: Exception | None) -> None:
         if not self._is_lost:
             self._detach()
-            self._tell(error)
+            self._report_loss(error)
 
     def _detach(self) -> None:
         self._is_lost = True
@@ -252,7 +253,7 @@ class SimulatedTransport(asyncio.Transport):
         if not self._out.bytes and not self._out.is_ending:
             self._out.drop()
 
-    def _tell(self, error: Exception | None) -> None:
+    def _report_loss(self, error: Exception | None) -> None:
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connection_lost(error)

@@ -25,8 +25,10 @@ _VIRTUAL: Final[dict[str, Callable[[ProgramLoop], float]]] = {
 }
 
 
-def _replacement(real: Callable[[], float], virtual: Callable[[ProgramLoop], float]) -> Callable[[], float]:
-    """A function that returns `virtual` of the running `ProgramLoop`, or `real()` if none runs."""
+def _make_clock_function(
+    real: Callable[[], float], virtual: Callable[[ProgramLoop], float]
+) -> Callable[[], float]:
+    """Return a function that reads the running `ProgramLoop`'s clock, or `real()` if none runs."""
 
     @functools.wraps(real)
     def read() -> float:
@@ -37,7 +39,7 @@ def _replacement(real: Callable[[], float], virtual: Callable[[ProgramLoop], flo
     return staticmethod(read)
 
 
-def _exchange(old: Mapping[str, object], new: Mapping[str, object]) -> None:
+def _replace_functions(old: Mapping[str, object], new: Mapping[str, object]) -> None:
     """Replace functions in `time`, and in the modules that have them by `from time import …`.
 
     Other modules of the standard library are left out, since `threading` and `queue` wait in real time.
@@ -51,7 +53,7 @@ def _exchange(old: Mapping[str, object], new: Mapping[str, object]) -> None:
                     setattr(module, name, new[name])
 
 
-class _Installation:
+class _VirtualClockPatch:
     """Replaces functions of `time` while programs run in virtual time, each in its own thread."""
 
     def __init__(self) -> None:
@@ -66,16 +68,18 @@ class _Installation:
             self._runs += 1
             if self._runs == 1:
                 self._real = {name: getattr(time, name) for name in _VIRTUAL}
-                self._virtual = {name: _replacement(self._real[name], _VIRTUAL[name]) for name in _VIRTUAL}
-                _exchange(self._real, self._virtual)
+                self._virtual = {
+                    name: _make_clock_function(self._real[name], _VIRTUAL[name]) for name in _VIRTUAL
+                }
+                _replace_functions(self._real, self._virtual)
         try:
             yield
         finally:
             with self._lock:
                 self._runs -= 1
                 if not self._runs:
-                    _exchange(self._virtual, self._real)
+                    _replace_functions(self._virtual, self._real)
 
 
-virtual_clock_functions: Final = _Installation()
+virtual_clock_functions: Final = _VirtualClockPatch()
 """Makes a context in which the functions of `time` return the time of the running `ProgramLoop`."""

@@ -34,7 +34,9 @@ _NO_THREADS: Final = "there are no threads: run_in_executor and asyncio.to_threa
 _NO_SOCKETS: Final = "there are no real sockets, files or pipes to wait for"
 
 
-def _refused(what: str) -> Any:
+def _make_refusing_method(what: str) -> Any:
+    """Return a method that raises RuntimeError: "in virtual time", followed by `what`."""
+
     def refuse(*args: object, **options: object) -> NoReturn:
         raise RuntimeError(f"in virtual time {what}")
 
@@ -56,11 +58,11 @@ class ProgramSocket:
         self._remote = remote
 
     def getsockname(self) -> Address:
-        """The address of this end."""
+        """Return the address of this end."""
         return self._local
 
     def getpeername(self) -> Address:
-        """The address of the other end."""
+        """Return the address of the other end."""
         return self._remote
 
     def setsockopt(self, *args: object) -> None:
@@ -100,7 +102,7 @@ class ProgramLoop(VirtualLoop):
 
     @contextlib.contextmanager
     def moving(self) -> Iterator[None]:
-        """A context in which `pass_until` and `jump` move time. Raises RuntimeError if it is nested."""
+        """Reserve the clock for `pass_until` and `jump` during the block. Raises RuntimeError if nested."""
         if self._is_moving:
             raise StateError("time is being moved already")
         self._is_moving = True
@@ -201,16 +203,16 @@ class ProgramLoop(VirtualLoop):
             raise RuntimeError(f"in virtual time {_NO_THREADS}")
         return super().call_soon_threadsafe(callback, *args, context=context)
 
-    run_in_executor = _refused(_NO_THREADS)
-    getnameinfo = _refused("reverse DNS lookups are not supported")
-    create_server = create_unix_server = _refused("only servers of pyredis_cluster can listen")
-    create_unix_connection = create_datagram_endpoint = connect_accepted_socket = _refused(
+    run_in_executor = _make_refusing_method(_NO_THREADS)
+    getnameinfo = _make_refusing_method("reverse DNS lookups are not supported")
+    create_server = create_unix_server = _make_refusing_method("only servers of pyredis_cluster can listen")
+    create_unix_connection = create_datagram_endpoint = connect_accepted_socket = _make_refusing_method(
         "connections are made with create_connection or open_connection only"
     )
-    start_tls = _refused("an open connection cannot be upgraded to TLS")
-    add_reader = remove_reader = add_writer = remove_writer = _refused(_NO_SOCKETS)
-    sock_recv = sock_recv_into = sock_recvfrom = sock_recvfrom_into = _refused(_NO_SOCKETS)
-    sock_sendall = sock_sendto = sock_connect = sock_accept = _refused(_NO_SOCKETS)
-    sendfile = sock_sendfile = connect_read_pipe = connect_write_pipe = _refused(_NO_SOCKETS)
-    subprocess_exec = subprocess_shell = _refused("there are no other processes")
-    add_signal_handler = remove_signal_handler = _refused("there are no signals")
+    start_tls = _make_refusing_method("an open connection cannot be upgraded to TLS")
+    add_reader = remove_reader = add_writer = remove_writer = _make_refusing_method(_NO_SOCKETS)
+    sock_recv = sock_recv_into = sock_recvfrom = sock_recvfrom_into = _make_refusing_method(_NO_SOCKETS)
+    sock_sendall = sock_sendto = sock_connect = sock_accept = _make_refusing_method(_NO_SOCKETS)
+    sendfile = sock_sendfile = connect_read_pipe = connect_write_pipe = _make_refusing_method(_NO_SOCKETS)
+    subprocess_exec = subprocess_shell = _make_refusing_method("there are no other processes")
+    add_signal_handler = remove_signal_handler = _make_refusing_method("there are no signals")

@@ -18,7 +18,7 @@ class SimulatedProcess:
         self._code: int | None = None
 
     def poll(self) -> int | None:
-        """The exit code, or minus the number of the signal that killed the program; None while it runs."""
+        """Return the exit code, or minus the signal that killed the program; None while it runs."""
         return self._code
 
     def end(self, code: int) -> None:
@@ -42,7 +42,7 @@ class SimulatedPrograms:
         """All programs that were started, in order."""
 
     def is_executable(self, path: str) -> bool:
-        """True for every file name."""
+        """Return True for every file name."""
         return True
 
     def start(self, path: str, arguments: Sequence[str], directory: str) -> SimulatedProcess:
@@ -61,7 +61,7 @@ class NoPrograms:
     """Stands for a machine without programs: every start fails."""
 
     def is_executable(self, path: str) -> bool:
-        """False for every file name."""
+        """Return False for every file name."""
         return False
 
     def start(self, path: str, arguments: Sequence[str], directory: str) -> SimulatedProcess:

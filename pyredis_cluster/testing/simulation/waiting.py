@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import pyredis_cluster
 
-_OURS: Final = tuple(
+_SERVER_DIRECTORIES: Final = tuple(
     os.path.join(os.path.dirname(pyredis_cluster.__file__), *package)
     for package in (("server",), ("testing", "simulation"))
 )
@@ -24,20 +24,25 @@ def who_waits(loop: asyncio.AbstractEventLoop) -> str:
     """
     waiting = []
     for task in sorted(asyncio.all_tasks(loop), key=lambda task: task.get_name()):
-        places = list(_places(task.get_coro()))
-        if places and not places[0][0].co_filename.startswith(_OURS):
-            way = " > ".join(f"{code.co_name} ({_short(code.co_filename)}:{line})" for code, line in places)
-            waiting.append(f"  {task.get_name()}: {way}")
-    more = len(waiting) - _MOST_TASKS
-    return "\n".join(waiting[:_MOST_TASKS] + ([f"  and {more} more"] if more > 0 else []))
+        frames = list(_await_chain(task.get_coro()))
+        if frames and not frames[0][0].co_filename.startswith(_SERVER_DIRECTORIES):
+            chain = " > ".join(
+                f"{code.co_name} ({_shorten_path(code.co_filename)}:{line})" for code, line in frames
+            )
+            waiting.append(f"  {task.get_name()}: {chain}")
+    lines = waiting[:_MOST_TASKS]
+    if len(waiting) > _MOST_TASKS:
+        lines.append(f"  and {len(waiting) - _MOST_TASKS} more")
+    return "\n".join(lines)
 
 
-def _places(coroutine: Any) -> Iterator[tuple[CodeType, int]]:
-    """Where a coroutine waits: its code and line, then those of the coroutine that it awaits, and so on."""
+def _await_chain(coroutine: Any) -> Iterator[tuple[CodeType, int]]:
+    """Yield the code and line at which a coroutine waits, then those of the coroutines it awaits."""
     while isinstance(coroutine, CoroutineType) and coroutine.cr_frame is not None:
         yield coroutine.cr_code, coroutine.cr_frame.f_lineno
         coroutine = coroutine.cr_await
 
 
-def _short(path: str) -> str:
+def _shorten_path(path: str) -> str:
+    """Return the last directory and the file name of a path."""
     return "/".join(path.replace(os.sep, "/").split("/")[-2:])

@@ -185,7 +185,7 @@ class SimulatedWorld:
         self.loop.close()
 
     def host(self, address: str | None = None, **directives: DirectiveValue) -> SimulatedHost:
-        """Add a machine whose server will have these directives, with `_` for `-` in their names.
+        """Add a machine and return it. Its server will have `directives`, with `_` for `-` in their names.
 
         Without an `address`, machines get 10.0.0.1, 10.0.0.2 and so on.
         """
@@ -196,7 +196,10 @@ class SimulatedWorld:
         return host
 
     def configured_host(self, text: str, *, sentinel: bool = False) -> ConfiguredHost:
-        """Add a machine with a configuration file for its server or sentinel. Raises `ConfigFileError`."""
+        """Add a machine whose configuration file contains `text`, and return it.
+
+        With `sentinel`, it runs a sentinel. Raises `ConfigFileError` for an invalid file.
+        """
         host = ConfiguredHost(self, self._next_address(), text, sentinel=sentinel)
         self.hosts.append(host)
         return host
@@ -205,15 +208,21 @@ class SimulatedWorld:
         return f"10.0.0.{len(self.hosts) + 1}"
 
     def client_network(self, number: int = 1) -> SimulatedNetwork:
-        """The network as seen from the client machine with this number, which runs no server."""
+        """Return the network as seen from the client machine with this number, which runs no server."""
         return self.network.host(f"{_CLIENTS}{number}")
 
     async def connect(self, host: SimulatedHost, *, client: int = 1) -> SimulatedClient:
-        """Connect a client to the server of a host. Raises OSError and TimeoutError."""
+        """Connect a client to the server of `host`, from the client machine with the number `client`.
+
+        Raises OSError if the connection is refused, and TimeoutError after a second.
+        """
         return await SimulatedClient.connect(self.client_network(client), host.address, host.port)
 
     def run(self, main: Coroutine[Any, Any, _T]) -> _T:
-        """Run a coroutine to its end in virtual time. Returns its result, or raises its error."""
+        """Run a coroutine to its end in virtual time. Return its result, or raise its error.
+
+        Raises `DeadlockError` if it waits for something that never happens.
+        """
         return self.loop.run(main)
 
     @property
@@ -229,18 +238,23 @@ class SimulatedWorld:
             observe(time_s, address, what)
 
     def story(self, last: int = 60) -> str:
-        """The latest events as text, for the report of a failed test."""
+        """Return the `last` latest events as text, for the report of a failed test."""
         chosen = list(self.events)[-last:]
         return "\n".join(f"{time_s:10.3f} {address:10s} {what}" for time_s, address, what in chosen)
 
     async def until(
         self, holds: Callable[[], bool | Awaitable[bool]], limit_s: float, poll_s: float = 0.01
     ) -> None:
-        """Wait until `holds()` is true. Raises TimeoutError after `limit_s` seconds of virtual time."""
+        """Wait until `holds()` is true, checking every `poll_s` seconds.
+
+        Raises TimeoutError after `limit_s` seconds of virtual time.
+        """
         end_s = self.now_s + limit_s
         while True:
             result = holds()
-            if result if isinstance(result, bool) else await result:
+            if not isinstance(result, bool):
+                result = await result
+            if result:
                 return
             if self.now_s >= end_s:
                 raise TimeoutError(f"not within {limit_s} s (seed {self.seed})")

@@ -21,7 +21,7 @@ from redis.retry import Retry
 
 from pyredis_cluster import Server
 from pyredis_cluster.server.clients.connection import ClientConnection
-from pyredis_cluster.testing.clients.direct import made_direct
+from pyredis_cluster.testing.clients.direct import enable_direct_connections
 from pyredis_cluster.testing.loop_thread import LoopThread
 from tests.support.program import wait_until
 from tests.support.wire import ConnectionClosedError, RawClient, direct_client
@@ -366,7 +366,7 @@ def test_a_request_of_another_thread_does_not_overtake_a_socket_either(redis_ser
 
 
 def test_an_asynchronous_client_fails_in_a_second_event_loop_as_over_tcp(redis_server):
-    client = made_direct(redis.asyncio.Redis(host=redis_server.host, port=redis_server.port))
+    client = enable_direct_connections(redis.asyncio.Redis(host=redis_server.host, port=redis_server.port))
     assert asyncio.run(client.ping())
     with pytest.raises(RuntimeError, match="loop"):
         asyncio.run(client.ping())

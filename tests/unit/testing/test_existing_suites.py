@@ -55,7 +55,7 @@ def test_the_formats_of_the_configuration(pytester, monkeypatch, name, head, tex
     (pytester.path / name).write_text(f"[{head}]{text}".replace("PORT", str(port)))
     suite = f"""
     import os, pytest
-    from pyredis_cluster.testing.fixtures.ini import options_of
+    from pyredis_cluster.testing.fixtures.ini import read_fixture_options
 
     @pytest.mark.parametrize("turn", [1, 2])
     def test_it(redis_server, turn, pytestconfig):
@@ -64,7 +64,7 @@ def test_the_formats_of_the_configuration(pytester, monkeypatch, name, head, tex
         assert client.info()["redis_version"].startswith("8.6")
         assert client.config_get("maxclients", "dir") == dict(maxclients="77", dir={str(data)!r})
         assert client.incr("turns") == turn
-        assert options_of(pytestconfig, "redis_cluster", dict())["replicas_per_primary"] == 0
+        assert read_fixture_options(pytestconfig, "redis_cluster", dict())["replicas_per_primary"] == 0
         client.sunion("a", "b")
     """
     pytester.makepyfile(**{"tests/test_it": suite})

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pyredis_cluster.testing.fixtures.ini import assignments_of, options_of
+from pyredis_cluster.testing.fixtures.ini import read_env_assignments, read_fixture_options
 
 HASH = "#" + "a" * 64
 
@@ -27,13 +27,15 @@ def ini(**values):
     ],
 )
 def test_options(line, value):
-    options = options_of(ini(redis_sentinel_options=["# first", line]), "redis_sentinel", {})
+    options = read_fixture_options(ini(redis_sentinel_options=["# first", line]), "redis_sentinel", {})
     assert options == {line.split()[0]: value}
 
 
 def test_versions_and_directives():
     lines = ["maxmemory 1mb # small", "requirepass #1 ; odd", 'masterauth "a # b"', f"user a on {HASH} # her"]
-    assert options_of(ini(redis_version='"8.6" # ours', redis_config=lines), "redis_server", {}) == {
+    assert read_fixture_options(
+        ini(redis_version='"8.6" # ours', redis_config=lines), "redis_server", {}
+    ) == {
         "redis_version": "8.6",
         "config": {"maxmemory": "1mb", "requirepass": "#1", "masterauth": "a # b", "user": f"a on {HASH}"},
     }
@@ -41,7 +43,7 @@ def test_versions_and_directives():
 
 def test_variables():
     lines = ['A="{url}/1"', "B = '{url} #' # second", "C  # third", '"D={url}"', "E={url};{url}#e"]
-    found = assignments_of(ini(redis_server_env=lines), "redis_server")
+    found = read_env_assignments(ini(redis_server_env=lines), "redis_server")
     assert found == ["A={url}/1", "B ={url} #", "C", "D={url}", "E={url};{url}#e"]
 
 
@@ -55,4 +57,4 @@ def test_variables():
 )
 def test_a_value_that_cannot_be_read_is_named(values, cause):
     with pytest.raises(ValueError, match=cause):
-        options_of(ini(**values), "redis_server", {})
+        read_fixture_options(ini(**values), "redis_server", {})

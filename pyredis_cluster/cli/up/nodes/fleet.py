@@ -172,17 +172,17 @@ class Fleet(NodeHost[Any]):
         self._is_loading = False
 
     async def _read_initial_data(self) -> None:
-        from pyredis_cluster.deployment.data_distribution import DataDistributor
-        from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
+        from pyredis_cluster.deployment.data_distribution import read_initial_data
 
         config = node_config(self.options, self._plans[0])
-        show_progress = StartProgress(self.tell_progress).show_loading
-        reader = InitialDataReader(
-            config, time.time_ns() // 1_000_000, show_progress, self.options.load_choices
+        self.deployment.distributor, self.load_summary = await read_initial_data(
+            self.options.load,
+            config,
+            self.options.load_choices,
+            time.time_ns() // 1_000_000,
+            show_progress=StartProgress(self.tell_progress).show_loading,
+            may_be_reset=not self.is_kept and config.text("enable-fault-command") != "no",
         )
-        data, self.load_summary = await reader.read(self.options.load)
-        may_be_reset = not self.is_kept and config.text("enable-fault-command") != "no"
-        self.deployment.distributor = DataDistributor(data, show_progress, may_be_reset=may_be_reset)
 
     async def wait_until_ready(self) -> None:
         """Wait until the `problems` are gone."""
