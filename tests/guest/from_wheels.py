@@ -10,7 +10,7 @@ import sys
 import pytest
 
 
-def test_a_first_test_with_clients_that_stay_open(redis_cluster, redis_server, redis_sentinel):
+def test_fixtures_work_with_clients_that_are_never_closed(redis_cluster, redis_server, redis_sentinel):
     for servers in (redis_cluster, redis_server, redis_sentinel):
         assert servers.client().set("key", "value")
 
@@ -30,7 +30,7 @@ def test_data_is_compressed_where_liblzf_is_installed_by_default(redis_server):
     assert redis_server.run("GET", "copy") == b"abc" * 1000
 
 
-def test_scripts_run_or_say_what_works(redis_server):
+def test_scripts_run_or_the_error_names_the_supported_pythons(redis_server):
     if sys.version_info < (3, 15):
         assert redis_server.run("EVAL", "return 1", 0) == 1
     else:
@@ -39,7 +39,7 @@ def test_scripts_run_or_say_what_works(redis_server):
 
 
 @pytest.mark.redis_server(tls=True, config={"tls-session-cache-timeout": 77})
-def test_settings_that_need_the_pointer_to_openssl(redis_server):
+def test_tls_settings_that_call_openssl_directly_work(redis_server):
     from pyredis_cluster.server.tls.openssl import _TESTED_PYTHONS
 
     assert sys.version_info[:2] in _TESTED_PYTHONS

@@ -35,7 +35,7 @@ def frozen(request):
     return request.param
 
 
-def test_the_data_follows_the_clock_of_the_test(frozen, redis_server):
+def test_server_time_and_ttls_follow_the_frozen_clock(frozen, redis_server):
     with redis_server.client() as client, frozen(PAST) as move:
         assert client.time() == (PAST.timestamp(), 0)
         assert redis_server.clock.time() == PAST.timestamp()
@@ -50,7 +50,7 @@ def test_the_data_follows_the_clock_of_the_test(frozen, redis_server):
         assert client.info()["uptime_in_seconds"] in range(600)
 
 
-def test_timeouts_go_on(frozen):
+def test_server_timeouts_expire_while_time_is_frozen(frozen):
     with frozen(PAST), Server() as server, server.client(socket_timeout=20) as client:
         assert client.blpop(["list"], 0.05) is None
         client.client_pause(50)
@@ -58,7 +58,7 @@ def test_timeouts_go_on(frozen):
         assert client.lastsave().year > PAST.year
 
 
-def test_a_jump_ends_no_timeout(frozen, redis_cluster):
+def test_a_jump_of_the_frozen_clock_causes_no_node_timeout(frozen, redis_cluster):
     with redis_cluster.client() as client:
         for when in (FUTURE, PAST):
             with frozen(when):
@@ -67,7 +67,7 @@ def test_a_jump_ends_no_timeout(frozen, redis_cluster):
     assert "timeout" not in redis_cluster.log.lower()
 
 
-def test_our_own_waiting_ends(frozen, redis_cluster):
+def test_wait_ready_times_out_while_time_is_frozen(frozen, redis_cluster):
     with frozen(PAST):
         redis_cluster.primaries[0].kill()
         with pytest.raises(TimeoutError):
@@ -75,7 +75,7 @@ def test_our_own_waiting_ends(frozen, redis_cluster):
 
 
 @pytest.mark.redis_sentinel(down_after_ms=300)
-def test_sentinels_elect(frozen, redis_sentinel):
+def test_sentinels_fail_over_while_time_is_frozen(frozen, redis_sentinel):
     with frozen(PAST):
         old = redis_sentinel.primary
         old.kill()
@@ -83,7 +83,7 @@ def test_sentinels_elect(frozen, redis_sentinel):
         assert redis_sentinel.primary is not old
 
 
-def test_a_cluster_in_the_loop_of_the_test(frozen):
+def test_a_cluster_in_the_tests_own_loop_fails_over_while_time_is_frozen(frozen):
     async def program():
         with frozen(PAST):
             async with Cluster(node_timeout_ms=500) as cluster:
@@ -95,7 +95,7 @@ def test_a_cluster_in_the_loop_of_the_test(frozen):
     asyncio.run(program())
 
 
-def test_a_timer_that_was_set_before_the_freeze(frozen):
+def test_a_pause_that_began_before_the_freeze_still_ends(frozen):
     async def program():
         async with Server() as server, server.client() as client:
             server.pause(0.2)
@@ -105,7 +105,7 @@ def test_a_timer_that_was_set_before_the_freeze(frozen):
     asyncio.run(program())
 
 
-def test_virtual_time_inside_and_afterwards(frozen):
+def test_virtual_time_works_during_and_after_a_freeze(frozen):
     @virtual_time
     async def slept():
         began = time.monotonic()

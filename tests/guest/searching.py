@@ -57,7 +57,7 @@ def test_hit(redis_server):
 """
 
 
-def errors_in(folder, suite, *options):
+def search_for_errors(folder, suite, *options):
     """Search a suite, and return the rule and function of each error."""
     for name, text in {"app.py": APP, "test_app.py": suite, "pytest.ini": ""}.items():
         (folder / name).write_text(text)
@@ -69,15 +69,15 @@ def errors_in(folder, suite, *options):
 
 
 def test_a_race_is_found_unless_a_decorator_holds_a_lock(tmp_path):
-    errors = errors_in(tmp_path, RACES, "--redis-fault-kinds=concurrent_call")
+    errors = search_for_errors(tmp_path, RACES, "--redis-fault-kinds=concurrent_call")
     assert errors == [("race_condition", "add")]
 
 
 def test_each_run_of_a_method_has_a_new_instance(tmp_path):
-    assert errors_in(tmp_path, METHOD, "--redis-fault-kinds=app_crash") == [("lost_ttl", "hit")]
+    assert search_for_errors(tmp_path, METHOD, "--redis-fault-kinds=app_crash") == [("lost_ttl", "hit")]
 
 
 def test_pytest_timeout_does_not_time_repeated_runs(tmp_path):
     options = ["--timeout=1", "--timeout-method=thread", "-o", "timeout_func_only=true"]
-    errors = errors_in(tmp_path, SLOW_AFTER_FAULT, "--redis-fault-kinds=lost_request", *options)
+    errors = search_for_errors(tmp_path, SLOW_AFTER_FAULT, "--redis-fault-kinds=lost_request", *options)
     assert errors == [("lost_ttl", "hit")]

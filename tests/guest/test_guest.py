@@ -55,16 +55,18 @@ def run_pytest(before: str, *arguments: str | Path) -> str:
         pytest.param(FEW_FILES, (), id="256-files", marks=posix),
     ],
 )
-def test_the_recipes_for_a_failover_and_for_expiry(before: str, options: tuple[str, ...]) -> None:
+def test_failover_and_expiry_recipes_pass_alongside_other_tools(
+    before: str, options: tuple[str, ...]
+) -> None:
     assert "6 passed" in run_pytest(before, *RECIPES, *options)
 
 
-def test_frozen_time() -> None:
+def test_servers_work_while_the_test_freezes_time() -> None:
     run_pytest("", HERE / "in_frozen_time.py")
 
 
 @pytest.mark.parametrize("target", ["threading.Thread", "threading.Thread.start"])
-def test_patched_threads(target: str, tmp_path: Path) -> None:
+def test_servers_work_while_threading_is_mocked(target: str, tmp_path: Path) -> None:
     program = f"""
 import asyncio, freezegun, unittest.mock
 patched = unittest.mock.patch({target!r}).start()
@@ -82,7 +84,7 @@ assert not patched.called
     python("-c", program)
 
 
-def test_gevent_with_django() -> None:
+def test_servers_work_under_gevent_with_django() -> None:
     run_pytest(GEVENT, HERE / "under_gevent.py", *DJANGO)
 
 
@@ -103,7 +105,7 @@ assert len(set(counts)) == 1, counts
 
 
 @posix
-def test_clusters_of_many_sizes_with_256_open_files(tmp_path: Path) -> None:
+def test_clusters_of_many_sizes_fit_in_256_open_files(tmp_path: Path) -> None:
     (tmp_path / "test_sizes.py").write_text("""
 import pytest
 
@@ -118,7 +120,7 @@ def test_size(redis_cluster, primaries):
 
 
 @posix
-def test_no_global_setting_changes() -> None:
+def test_servers_change_no_global_setting_of_the_process() -> None:
     python(HERE / "global_state.py")
 
 
@@ -130,12 +132,12 @@ def test_no_global_setting_changes() -> None:
         *(f"asyncio {name}" for name in ("_get_running_loop", "_set_running_loop", "_callback", "_run")),
     ],
 )
-def test_servers_work_without_a_private_name_of_another_package(name: str) -> None:
+def test_servers_work_if_a_dependency_lacks_a_private_name(name: str) -> None:
     python(HERE / "without_private_names.py", *name.split())
 
 
 @pytest.mark.parametrize("before", ["", "import pyredis_cluster.testing.plugin"], ids=["all", "some"])
-def test_modules_that_are_dropped_from_sys_modules(before: str) -> None:
+def test_servers_work_after_their_modules_are_dropped_from_sys_modules(before: str) -> None:
     program = """
 import contextlib, sys, unittest.mock
 stack = contextlib.ExitStack()
@@ -152,7 +154,7 @@ assert pyredis_cluster.Server is Server
     python("-c", before + program)
 
 
-def test_clients_are_of_the_redis_py_that_was_imported_last() -> None:
+def test_clients_use_the_classes_of_a_reimported_redis_py() -> None:
     program = """
 import sys, unittest.mock, pyredis_cluster
 for _ in range(2):
@@ -165,7 +167,7 @@ for _ in range(2):
 
 
 @pytest.mark.parametrize("before", ["", "import pyredis_cluster"], ids=["pytest_first", "package_first"])
-def test_one_command_loads_little_and_pytest_rewrites_none_of_it(tmp_path: Path, before: str) -> None:
+def test_a_simple_test_imports_few_modules_and_pytest_rewrites_none(tmp_path: Path, before: str) -> None:
     (tmp_path / "test_user.py").write_text("""
 import sys, pytest
 
@@ -193,7 +195,9 @@ print(*(set(sys.modules) - before))
 
 
 @pytest.mark.parametrize("command", [(), ("up", "--primaries", "1", "--replicas", "0")], ids=["server", "up"])
-def test_the_program_with_the_garbage_collector_of_pypy(tmp_path: Path, command: tuple[str, ...]) -> None:
+def test_the_server_runs_without_the_gc_functions_that_pypy_lacks(
+    tmp_path: Path, command: tuple[str, ...]
+) -> None:
     code = """
 import gc, runpy
 del gc.freeze, gc.unfreeze, gc.callbacks, gc.get_threshold, gc.set_threshold

@@ -20,7 +20,9 @@ def run(pytester: pytest.Pytester, ini: str, *options: str) -> pytest.RunResult:
 
 @WORKERS
 @pytest.mark.skipif(find_spec("fastapi") is None, reason="FastAPI has no wheels for this Python")
-def test_fastapi_with_a_client_made_at_import(pytester: pytest.Pytester, workers: str) -> None:
+def test_a_fastapi_client_created_at_import_reaches_the_fixture_cluster(
+    pytester: pytest.Pytester, workers: str
+) -> None:
     pytester.makepyfile(
         service="""
         import os, redis, fastapi
@@ -57,7 +59,7 @@ def test_fastapi_with_a_client_made_at_import(pytester: pytest.Pytester, workers
 
 
 @WORKERS
-def test_django_with_its_cache(
+def test_the_django_cache_uses_the_fixture_server(
     pytester: pytest.Pytester, workers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CACHE_URL", "redis://127.0.0.1:1")
@@ -90,7 +92,7 @@ def test_django_with_its_cache(
     run(pytester, ini, "-n", workers).assert_outcomes(passed=6)
 
 
-def test_defaults_markers_and_the_report(pytester: pytest.Pytester) -> None:
+def test_ini_defaults_apply_unless_a_marker_overrides_them(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import os, pytest, redis
@@ -149,7 +151,7 @@ def test_a_wrong_option_is_a_usage_error(pytester: pytest.Pytester, line: str, m
     assert "Warning" not in result.stderr.str()
 
 
-def test_the_header_names_the_version_for_a_tag(pytester: pytest.Pytester) -> None:
+def test_the_report_header_names_the_version_emulated_for_an_image_tag(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import fakeredis

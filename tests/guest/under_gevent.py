@@ -12,18 +12,18 @@ from redis.asyncio import Redis
 from pyredis_cluster import Server
 
 
-def test_it_is_patched():
+def test_gevent_has_patched_threading():
     assert monkey.is_module_patched("threading")
 
 
 @pytest.mark.django_db
-def test_the_orm(redis_server):
+def test_the_django_orm_works_under_gevent(redis_server):
     from django.contrib.contenttypes.models import ContentType
 
     assert ContentType.objects.count() == 1
 
 
-def test_another_event_loop(redis_server):
+def test_an_asyncio_client_reaches_the_server_under_gevent(redis_server):
     async def ping():
         async with Redis.from_url(redis_server.url) as client:
             return await client.ping()
@@ -31,13 +31,13 @@ def test_another_event_loop(redis_server):
     assert asyncio.run(ping())
 
 
-def test_greenlets_run_while_we_wait(redis_cluster):
+def test_other_greenlets_run_during_a_failover(redis_cluster):
     other = gevent.spawn(lambda: "ran")
     redis_cluster.fail_over(redis_cluster.replicas[0])
     assert other.value == "ran"
 
 
-def test_many_greenlets(redis_server):
+def test_concurrent_greenlets_lose_no_increment(redis_server):
     def work():
         with redis_server.client() as client:
             for _ in range(50):
@@ -48,7 +48,7 @@ def test_many_greenlets(redis_server):
     assert redis_server.run("GET", "count") == b"1000"
 
 
-def test_real_files_and_tls(tmp_path):
+def test_aof_and_tls_work_under_gevent(tmp_path):
     config = {"dir": tmp_path, "appendonly": True, "appendfsync": "everysec"}
     with Server(config=config, tls=True) as server, server.client() as client:
         client.set("key", "value")

@@ -16,12 +16,12 @@ from fakeredis import FakeAsyncRedis, FakeRedis, FakeServer, FakeStrictRedis
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
 
-def test_the_cache_of_django():
+def test_the_django_cache_shares_data_with_a_fake_client():
     cache.set("k", 1)
     assert FakeRedis("localhost", 1).keys() == [b":1:k"]
 
 
-def test_isolation():
+def test_clients_share_data_only_on_the_same_server_and_database():
     server = FakeServer()
     FakeRedis(server=server).set("k", 1)
     assert FakeStrictRedis(server=server, decode_responses=True).get("k") == "1"
@@ -39,7 +39,7 @@ def test_isolation():
         ("unix:///no/such.sock", {"unix_socket_path": "/no/such.sock"}),
     ],
 )
-def test_an_address_names_a_server(url, options, single):
+def test_clients_with_the_same_address_share_a_server(url, options, single):
     with mock.patch("redis.Redis.from_url", FakeRedis.from_url):
         redis.Redis.from_url(url, single_connection_client=single).set("k", 1)
     with mock.patch("redis.Redis", FakeRedis):
@@ -48,11 +48,11 @@ def test_an_address_names_a_server(url, options, single):
 
 
 @pytest.mark.parametrize(("version", "name"), [(6, "6.2"), ((7, 0), "7.0"), ("7.2.1", "7.2"), (7, "7.4")])
-def test_versions(version, name):
+def test_the_version_argument_selects_the_emulated_version(version, name):
     assert FakeRedis(version=version).info()["redis_version"].startswith(name)
 
 
-def test_new_commands_and_keyspace_events_by_default():
+def test_new_commands_and_keyspace_events_are_enabled_by_default():
     client = FakeRedis("defaults")
     listener = client.pubsub()
     listener.subscribe("__keyevent@0__:hset")
@@ -62,7 +62,7 @@ def test_new_commands_and_keyspace_events_by_default():
 
 
 @pytest.mark.parametrize("start", [0, 1000.1, 4e9])
-def test_keys_expire_by_a_patched_time(start):
+def test_key_expiry_follows_a_patched_clock(start):
     client = FakeRedis()
     with mock.patch("time.time", return_value=start) as now:
         client.set("k", 1, ex=100)
@@ -73,7 +73,7 @@ def test_keys_expire_by_a_patched_time(start):
     assert 1e9 < client.time()[0] < 4e9
 
 
-def test_the_end_of_a_patch_expires_no_key():
+def test_no_key_expires_when_a_clock_patch_ends():
     server = FakeServer()
     for patched_s, latest_s in ((4e9, time.time() + 600), (1000, 1000)):
         with mock.patch("time.time", return_value=patched_s):
@@ -97,12 +97,12 @@ def test_a_client_without_a_version_upgrades_its_server():
 
 
 @pytest.mark.parametrize("code", ["import fakeredis.asyncio", "from fakeredis import FakeRedisCluster"])
-def test_names_that_fakeredis_lacks_are_missing(code):
+def test_importing_a_name_that_fakeredis_lacks_raises_import_error(code):
     with pytest.raises(ImportError):
         exec(code)
 
 
-def test_subscribers_need_not_wait():
+def test_subscribers_get_messages_without_waiting():
     def check():
         for _ in range(50):
             with client.pubsub() as listener:
@@ -118,7 +118,7 @@ def test_subscribers_need_not_wait():
         thread.submit(check).result()
 
 
-def test_asyncio_subscribers_need_not_wait():
+def test_asyncio_subscribers_get_messages_without_waiting():
     async def check(client):
         for _ in range(50):
             async with client.pubsub() as listener:
@@ -131,7 +131,7 @@ def test_asyncio_subscribers_need_not_wait():
     asyncio.run(check(FakeAsyncRedis()))
 
 
-def test_arguments():
+def test_fake_clients_accept_the_arguments_of_fakeredis():
     client = FakeRedis(connection_pool_class=redis.BlockingConnectionPool, max_connections=3, db=1, unknown=1)
     pool = client.connection_pool
     assert (type(pool), pool.max_connections) == (redis.BlockingConnectionPool, 3)
@@ -141,13 +141,13 @@ def test_arguments():
     assert asyncio.run(FakeAsyncRedis(connection_pool_class=redis.asyncio.BlockingConnectionPool).ping())
 
 
-def test_no_name_is_looked_up():
+def test_fake_clients_connect_without_a_dns_lookup():
     with mock.patch("socket.getaddrinfo", side_effect=AssertionError), ThreadPoolExecutor(1) as thread:
         assert thread.submit(FakeRedis().ping).result()
         assert asyncio.run(FakeAsyncRedis().ping())
 
 
-def test_patched_functions_of_asyncio():
+def test_an_async_client_works_while_get_running_loop_is_patched():
     async def count():
         with mock.patch("asyncio.get_running_loop", object):
             return await FakeAsyncRedis(socket_timeout=None, socket_connect_timeout=None).incr("k")
@@ -155,7 +155,7 @@ def test_patched_functions_of_asyncio():
     assert asyncio.run(count()) == 1
 
 
-def test_an_acl_file(tmp_path, monkeypatch):
+def test_users_saved_to_an_acl_file_reach_the_next_server(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     config = {b"aclfile": b"users.acl"}
     FakeRedis(server=FakeServer(config=config)).pipeline(False).acl_setuser("ann").acl_save().execute()
@@ -163,7 +163,7 @@ def test_an_acl_file(tmp_path, monkeypatch):
     assert FakeRedis(server=FakeServer(config=config)).acl_getuser("ann")
 
 
-def test_a_tcp_server():
+def test_tcp_fake_server_serves_real_clients_until_shutdown():
     with fakeredis.TcpFakeServer(("127.0.0.1", 0), server_version=6) as server:
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         connection = redis.Connection(*server.server_address)
@@ -175,7 +175,7 @@ def test_a_tcp_server():
             connection.read_response()
 
 
-def test_config_and_modules():
+def test_fake_server_applies_its_config_and_has_modules():
     server = FakeServer(config={b"requirepass": b"secret"})
     assert FakeRedis(server=server, password="secret").json().set("k", ".", 1)
     with pytest.raises(redis.AuthenticationError):
@@ -199,12 +199,12 @@ def test_a_disconnected_server_fails_at_once_and_keeps_its_data():
     assert client.get("k") == b"1"
 
 
-def test_an_unclosed_client_in_several_event_loops():
+def test_an_unclosed_client_works_in_several_event_loops():
     client = fakeredis.aioredis.FakeRedis()
     assert [asyncio.run(client.incr("k")) for _ in range(3)] == [1, 2, 3]
 
 
-def test_valkey():
+def test_fake_valkey_clients_reach_a_valkey_server():
     valkey = pytest.importorskip("valkey")
     assert fakeredis.FakeValkey.from_url("valkey://localhost:5").set("k", 1)
     assert asyncio.run(fakeredis.FakeAsyncValkey(host="localhost", port=5).get("k")) == b"1"
@@ -235,6 +235,6 @@ def test_unused_servers_are_stopped():
         "FakeRedis(lua_modules={'json'})",
     ],
 )
-def test_anything_else_is_refused(code):
+def test_unsupported_fakeredis_features_raise_an_explanatory_error(code):
     with pytest.raises(Exception, match="--redis-replace-fakeredis does not support"):
         exec(code)

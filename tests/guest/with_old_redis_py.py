@@ -8,18 +8,20 @@ import redis
 import redis.asyncio
 
 
-def test_the_installation_has_kept_the_version():
+def test_the_installed_redis_py_is_older_than_version_5():
     assert redis.VERSION < (5,)
 
 
 @pytest.mark.asyncio
-async def test_asynchronous_clients(async_redis_server, async_redis_cluster, async_redis_sentinel):
+async def test_asynchronous_clients_work_with_every_fixture(
+    async_redis_server, async_redis_cluster, async_redis_sentinel
+):
     for servers in (async_redis_server, async_redis_cluster, async_redis_sentinel):
         async with servers.client() as client:
             assert await client.incr("n") == 1
 
 
-def test_a_slot_moves_and_a_replica_takes_over(redis_cluster):
+def test_a_cluster_client_follows_a_migration_and_a_failover(redis_cluster):
     client = redis_cluster.client()
     client.set("key", "value")
     migration = redis_cluster.half_migrate("key", moved=1)
@@ -39,7 +41,7 @@ def slot_table(client):
     return {slot: [node.name for node in nodes] for slot, nodes in client.nodes_manager.slots_cache.items()}
 
 
-def test_a_cluster_client_keeps_the_slot_table_of_a_plain_one(redis_cluster):
+def test_a_cluster_client_has_the_same_slot_table_as_a_plain_client(redis_cluster):
     with redis_cluster.client() as client, redis.RedisCluster.from_url(redis_cluster.url) as plain:
         assert slot_table(client) == slot_table(plain)
         redis_cluster.fail_over(redis_cluster.replicas_for("key")[0])
@@ -48,14 +50,14 @@ def test_a_cluster_client_keeps_the_slot_table_of_a_plain_one(redis_cluster):
 
 
 @pytest.mark.asyncio
-async def test_an_asynchronous_cluster_client_has_the_slot_table_of_a_plain_one(async_redis_cluster):
+async def test_an_async_cluster_client_has_the_same_slot_table_as_a_plain_client(async_redis_cluster):
     plain = redis.asyncio.RedisCluster.from_url(async_redis_cluster.url)
     async with async_redis_cluster.client() as client, plain:
         assert slot_table(client) == slot_table(plain)
 
 
 @pytest.mark.redis_cluster(config={"requirepass": "secret"}, tls=True)
-def test_the_cluster_commands(redis_cluster):
+def test_cluster_check_works_with_tls_and_a_password(redis_cluster):
     node = redis_cluster.nodes[0]
     files = node.certificates
     tls = "--tls", "--cacert", files.ca, "--cert", files.client, "--key", files.client_key

@@ -26,7 +26,9 @@ LIMIT_S = 30
 @pytest.mark.parametrize(
     "end", [ClusterNode.kill, ClusterNode.pause, lambda node: node.server.crash("SIGSEGV", "")]
 )
-async def test_the_last_write_reaches_the_replica(end: Callable[[ClusterNode], None]) -> None:
+async def test_the_last_write_of_a_stopped_primary_reaches_its_replica(
+    end: Callable[[ClusterNode], None],
+) -> None:
     async with Cluster(primaries=1, replicas_per_primary=1) as cluster:
         primary, replica = cluster.nodes
         primary.run("SET", "key", "value")
@@ -43,7 +45,7 @@ def write_until(ended: threading.Event, cluster: BlockingCluster, key: str, coun
 
 
 @pytest.mark.long
-def test_failovers_under_load_lose_nothing() -> None:
+def test_failovers_under_load_lose_no_acknowledged_write() -> None:
     with Cluster(primaries=3, replicas_per_primary=1, node_timeout_ms=500) as cluster:
         for number in range(FAILOVERS):
             cluster.reset()

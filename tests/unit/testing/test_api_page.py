@@ -80,28 +80,30 @@ def compare(
         assert found == {name: awaits and is_awaited for name, is_awaited in rows.items()}, title
 
 
-def test_blocking_fixtures(redis_server, redis_cluster, redis_sentinel) -> None:
+def test_the_api_page_matches_the_blocking_fixtures(redis_server, redis_cluster, redis_sentinel) -> None:
     compare(
         redis_server, redis_cluster, redis_sentinel, redis_cluster.half_migrate(0), INTERNAL, awaits=False
     )
 
 
-def test_with() -> None:
+def test_the_api_page_matches_the_objects_of_with_blocks() -> None:
     with Server() as server, Cluster() as cluster, SentinelGroup(sentinels=1, quorum=1) as group:
         compare(server, cluster, group, cluster.half_migrate(0), INTERNAL, awaits=False)
 
 
-async def test_asynchronous_fixtures(async_redis_server, async_redis_cluster, async_redis_sentinel) -> None:
+async def test_the_api_page_matches_the_asynchronous_fixtures(
+    async_redis_server, async_redis_cluster, async_redis_sentinel
+) -> None:
     migration = await async_redis_cluster.half_migrate(0)
     compare(async_redis_server, async_redis_cluster, async_redis_sentinel, migration, INTERNAL, awaits=True)
 
 
-async def test_async_with() -> None:
+async def test_the_api_page_matches_the_objects_of_async_with_blocks() -> None:
     async with Server() as server, Cluster() as cluster, SentinelGroup(sentinels=1, quorum=1) as group:
         compare(server, cluster, group, await cluster.half_migrate(0), INTERNAL_IN_THE_LOOP, awaits=True)
 
 
-def test_a_server_heals_and_resets() -> None:
+def test_heal_ends_the_faults_of_a_server_and_reset_empties_it() -> None:
     with Server() as server:
         server.run("SET", "key", "value")
         server.faults.error("BUSY later")
@@ -113,7 +115,7 @@ def test_a_server_heals_and_resets() -> None:
         assert (server.run("DBSIZE"), server.story) == (0, "")
 
 
-async def test_an_asynchronous_server_resets(async_redis_server) -> None:
+async def test_reset_restarts_a_killed_asynchronous_server(async_redis_server) -> None:
     async_redis_server.kill()
     async_redis_server.heal()
     await async_redis_server.reset()

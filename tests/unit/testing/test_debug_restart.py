@@ -20,7 +20,7 @@ async def send(server, *words):
 
 @pytest.mark.parametrize(("subcommand", "keys"), [("RESTART", 1), ("CRASH-AND-RECOVER", 0)])
 @pytest.mark.parametrize("version", [{"redis_version": "6.2"}, {}, {"valkey_version": "9.1"}])
-async def test_the_server_comes_back(subcommand, keys, version):
+async def test_debug_restart_starts_the_server_again(subcommand, keys, version):
     async with Server(config={"save": "3600 1"}, **version) as server:
         server.run("SET", "k", "v")
         first = server.server
@@ -29,7 +29,7 @@ async def test_the_server_comes_back(subcommand, keys, version):
         assert server.run("DBSIZE") == keys
 
 
-async def test_stopping_during_the_delay_is_final():
+async def test_a_server_stopped_during_the_restart_delay_stays_down():
     async with Server() as server:
         await send(server, "DEBUG", "RESTART", "60000")
         assert not server.is_up
@@ -37,7 +37,7 @@ async def test_stopping_during_the_delay_is_final():
     assert asyncio.all_tasks() == {asyncio.current_task()}
 
 
-async def test_a_server_that_nobody_can_start_again_goes_on():
+async def test_a_server_that_cannot_be_restarted_keeps_running():
     async with serving() as server, peer(server) as client:
         assert (
             await client.call("DEBUG", "RESTART")

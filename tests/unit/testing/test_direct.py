@@ -74,7 +74,7 @@ def test_most_requests_run_in_the_thread_of_their_client(redis_server, threads):
     assert threads.count(threading.get_ident()) > 50
 
 
-def test_a_variable_turns_direct_connections_off(monkeypatch):
+def test_an_environment_variable_turns_direct_connections_off(monkeypatch):
     monkeypatch.setenv("PYREDIS_CLUSTER_DIRECT", "no")
     thread = LoopThread()
     thread.hold()
@@ -85,14 +85,14 @@ def test_a_variable_turns_direct_connections_off(monkeypatch):
         thread.hold()
 
 
-def test_a_client_that_connects_by_address_keeps_its_socket(redis_server, threads):
+def test_a_client_created_from_an_address_uses_a_real_socket(redis_server, threads):
     with redis.Redis.from_url(redis_server.url) as client:
         assert client.ping()
     assert threads
     assert threading.get_ident() not in threads
 
 
-async def test_asynchronous_clients_are_direct_and_still_take_turns(async_redis_server, threads):
+async def test_direct_asynchronous_clients_still_yield_to_other_tasks(async_redis_server, threads):
     async def add_one(client):
         await client.set("n", int(await client.get("n")) + 1)
 
@@ -138,13 +138,13 @@ def test_one_thread_subscribes_while_another_listens(connect):
         assert pubsub.get_message(timeout=10)["data"] == b"news"
 
 
-def test_threads_share_a_client(connect):
+def test_threads_can_share_a_direct_client(connect):
     client = connect()
     with ThreadPoolExecutor(8) as pool:
         assert sorted(pool.map(lambda _: client.incr("n"), range(400))) == list(range(1, 401))
 
 
-def test_a_program_can_wait_until_the_socket_itself(redis_server):
+def test_select_works_on_the_socket_of_a_direct_connection(redis_server):
     with raw(redis_server) as client:
         for _ in range(3):
             client.send("PING")
@@ -160,7 +160,7 @@ def test_replies_keep_their_order_whatever_their_size(redis_server):
         assert [client.read().split()[1] for _ in values] == values
 
 
-def test_a_request_does_not_overtake_what_came_through_a_socket(redis_server, threads):
+def test_a_direct_request_does_not_overtake_an_earlier_tcp_request(redis_server, threads):
     """Two requests that both wait in sockets may run in any order, as in Redis."""
     with raw(redis_server) as direct, RawClient(redis_server.port) as plain:
         plain.call("PING")
@@ -175,7 +175,7 @@ def test_a_request_does_not_overtake_what_came_through_a_socket(redis_server, th
 
 
 @pytest.mark.slow
-def test_a_closed_or_forgotten_client_is_gone(redis_server):
+def test_the_server_drops_a_closed_or_garbage_collected_client(redis_server):
     with redis_server.client() as watcher:
         raw(redis_server).close()
         with warnings.catch_warnings(action="ignore", category=ResourceWarning):
@@ -196,7 +196,7 @@ def test_an_endless_script_can_be_killed(connect):
             endless.result()
 
 
-def test_faults_and_pauses_reach_the_client(connect, redis_server):
+def test_faults_and_pauses_affect_a_direct_client(connect, redis_server):
     client = connect(**ONCE)
     impatient = connect(socket_timeout=0.05, **ONCE)
     redis_server.faults.error("BUSY later", commands="get", times=1)
@@ -220,7 +220,7 @@ def test_a_large_write_that_timed_out_is_still_applied(connect, redis_server):
     wait_until(lambda: redis_server.run("STRLEN", "key") == 300_000)
 
 
-def test_a_dead_server_refuses_and_a_new_one_accepts(connect, redis_server):
+def test_a_killed_server_refuses_connections_until_it_restarts(connect, redis_server):
     client = connect(**ONCE)
     client.set("key", "value")
     redis_server.kill()
@@ -267,7 +267,7 @@ def test_a_fault_cuts_the_reply_of_a_script_with_a_loop(redis_server):
         client.eval("for i = 1, 3 do end return 'a reply'", 0)
 
 
-def test_a_client_opens_no_socket(redis_server, monkeypatch):
+def test_a_direct_client_opens_no_socket(redis_server, monkeypatch):
     client = redis_server.client()
     monkeypatch.setattr(socket, "socketpair", None)
     monkeypatch.setattr(socket, "getaddrinfo", None)
@@ -287,7 +287,7 @@ def test_a_write_to_a_paused_server_times_out_once_the_connection_is_full(connec
         client.set("key", bytes(30_000_000))
 
 
-async def test_an_asynchronous_write_times_out_in_the_same_way(async_redis_server):
+async def test_an_asynchronous_write_to_a_paused_server_times_out(async_redis_server):
     retry = redis.asyncio.retry.Retry(NoBackoff(), 0)
     async with async_redis_server.client(socket_timeout=0.2, retry=retry) as client:
         await client.ping()
@@ -330,7 +330,7 @@ def test_a_client_over_its_output_limit_gets_only_what_the_connection_holds(redi
             subscriber.read()
 
 
-def test_a_waiting_thread_follows_its_connection_to_a_real_socket(redis_server):
+def test_a_waiting_thread_gets_its_reply_after_a_move_to_a_real_socket(redis_server):
     with raw(redis_server) as client, ThreadPoolExecutor() as pool:
         client.send("BLPOP", "jobs", 10)
         popped = pool.submit(client.read)
@@ -353,7 +353,7 @@ def test_closing_a_client_wakes_the_thread_that_waits_for_it(connect, redis_serv
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere, data is on its way for a moment")
-def test_a_request_of_another_thread_does_not_overtake_a_socket_either(redis_server):
+def test_a_direct_request_from_another_thread_does_not_overtake_a_tcp_request(redis_server):
     def count(direct, plain):
         for _ in range(100):
             plain.send("INCR", "n")

@@ -30,22 +30,22 @@ def threads(monkeypatch):
     return seen
 
 
-def commands_asked(cluster):
+def count_command_requests(cluster):
     stats = (node.run("INFO", "commandstats") for node in cluster.nodes)
     return sum(b"cmdstat_command:" in each for each in stats)
 
 
-def test_cluster_clients_share_the_table_of_commands(redis_cluster, threads):
+def test_cluster_clients_share_one_command_reply(redis_cluster, threads):
     redis_cluster.client().close()
     redis_cluster.reset()
     with redis_cluster.client() as client:
         assert client.mset_nonatomic({"a": 1, "b": 2})
         assert client.zunion(["{a}1", "{a}2"]) == []  # Only the table says where these keys are.
-    assert commands_asked(redis_cluster) == 0
+    assert count_command_requests(redis_cluster) == 0
     assert threading.get_ident() in threads
 
 
-def test_a_client_has_its_own_copies_of_the_tables_of_a_plain_parser(redis_cluster):
+def test_each_client_gets_its_own_copy_of_the_command_tables(redis_cluster):
     for _ in range(2):
         earlier = redis_cluster.client().commands_parser
         earlier.commands.clear()
@@ -69,16 +69,16 @@ def test_a_parser_with_an_unknown_table_gets_the_whole_reply(monkeypatch):
             assert "get" in cluster.client().commands_parser.names
 
 
-async def test_asynchronous_cluster_clients_share_the_table_of_commands(async_redis_cluster, threads):
+async def test_asynchronous_cluster_clients_share_one_command_reply(async_redis_cluster, threads):
     async with async_redis_cluster.client():
         await async_redis_cluster.reset()
     async with async_redis_cluster.client() as client:
         assert await client.zunion(["{a}1", "{a}2"]) == []
-    assert commands_asked(async_redis_cluster) == 0
+    assert count_command_requests(async_redis_cluster) == 0
     assert threading.get_ident() in threads
 
 
-def test_a_user_who_may_not_ask_for_the_commands_is_refused_as_in_production():
+def test_a_user_without_permission_for_command_is_refused_despite_the_cache():
     with Cluster(replicas_per_primary=0) as cluster:
         cluster.client().close()
         for node in cluster.nodes:

@@ -50,7 +50,7 @@ needs_pytest_9 = pytest.mark.skipif(pytest.version_tuple < (9,), reason="needs p
     ],
     ids=lambda value: "" if "\n" in value else value,
 )
-def test_the_formats_of_the_configuration(pytester, monkeypatch, name, head, text):
+def test_options_are_read_from_each_pytest_config_format(pytester, monkeypatch, name, head, text):
     port, data = free_port(), pytester.mkdir("data")
     (pytester.path / name).write_text(f"[{head}]{text}".replace("PORT", str(port)))
     suite = f"""
@@ -76,7 +76,7 @@ def test_the_formats_of_the_configuration(pytester, monkeypatch, name, head, tex
 @pytest.mark.parametrize(
     ("store", "use"), [('script_load("return 1")', "evalsha(stored, 0)"), ('set("a", 1)', 'get("a")')]
 )
-def test_data_of_a_module_fixture(pytester, store, use):
+def test_a_failure_suggests_keep_data_if_a_reset_removed_fixture_data(pytester, store, use):
     pytester.makepyfile(f"""
     import os, pytest, redis
 
@@ -106,7 +106,7 @@ def test_a_fixed_port_is_open_on_both_loopback_addresses(pytester):
 
 
 @pytest.mark.long
-def test_workers_share_a_fixed_port(pytester):
+def test_xdist_workers_share_the_server_on_a_fixed_port(pytester):
     port = free_port()
     pytester.makepyfile(f"""
     import pathlib, pytest, redis
@@ -124,14 +124,14 @@ def test_workers_share_a_fixed_port(pytester):
 
 
 @pytest.mark.parametrize("tool", ["--redis-find-bugs", "--redis-faults", "--redis-cluster-check"])
-def test_the_bug_finders_refuse_a_shared_port_in_one_line(pytester, tool):
+def test_the_bug_finders_refuse_a_port_that_xdist_workers_share(pytester, tool):
     result = pytester.runpytest_inprocess(*OPTIONS, "-n", "2", f"--redis-server-port={free_port()}", tool)
     (line,) = filter(None, result.errlines)
     assert line.endswith("run pytest with -n 0")
 
 
 @pytest.mark.parametrize("tool", ["--redis-find-bugs", "--redis-faults", "--redis-cluster-check"])
-def test_a_suite_with_fakeredis_is_told_of_the_option(pytester, tool):
+def test_a_suite_with_fakeredis_gets_a_hint_about_the_adapter(pytester, tool):
     pytester.makepyfile(fakeredis="", test_it="import fakeredis\ndef test_it(): ...")
     pytester.runpytest_inprocess(*OPTIONS, tool).stdout.fnmatch_lines(["* add --redis-replace-fakeredis *"])
 

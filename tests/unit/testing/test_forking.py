@@ -40,7 +40,7 @@ def child(work=lambda: None):
         assert os.waitpid(process_id, 0)[1] == 0
 
 
-def sockets_of(process_id):
+def open_sockets(process_id):
     found = set()
     for name in os.listdir(f"/proc/{process_id}/fd"):
         with contextlib.suppress(FileNotFoundError):
@@ -49,7 +49,7 @@ def sockets_of(process_id):
     return found
 
 
-def test_a_server_restarts_and_serves_the_child(redis_server):
+def test_a_server_can_restart_while_a_forked_child_lives_and_then_serves_it(redis_server):
     with redis_server.client() as client:
         client.ping()
         with child(lambda: client.incr("n")):
@@ -57,13 +57,13 @@ def test_a_server_restarts_and_serves_the_child(redis_server):
     assert redis_server.run("GET", "n") == b"1"
 
 
-def test_a_child_has_only_the_sockets_of_clients(redis_server):
-    before = sockets_of(os.getpid())
+def test_a_forked_child_inherits_only_client_sockets(redis_server):
+    before = open_sockets(os.getpid())
     with Server() as server, server.client() as direct, socket.create_connection((server.host, server.port)):
         direct.ping()
         with child() as process_id:
             server.run("PING")
-            assert len(sockets_of(process_id) - before) == 2
+            assert len(open_sockets(process_id) - before) == 2
 
 
 @pytest.mark.slow
@@ -83,7 +83,7 @@ def test_the_exit_of_a_child_leaves_the_servers_alone(pytester):
 
 
 @pytest.mark.long
-def test_runs_with_faults_leave_no_process_but_spare_those_of_wider_fixtures(pytester):
+def test_fault_runs_stop_leftover_processes_except_those_of_wider_fixtures(pytester):
     pytester.makepyfile("""
         import os, subprocess, time, pytest, redis
 
@@ -118,14 +118,14 @@ def test_runs_with_faults_leave_no_process_but_spare_those_of_wider_fixtures(pyt
     assert output.count("= Redis bugs =") == 1
 
 
-def test_a_child_drops_the_lock_of_nodes_conf(tmp_path):
+def test_a_forked_child_releases_the_lock_on_nodes_conf(tmp_path):
     with Server(config={"dir": str(tmp_path), "cluster-enabled": True}) as server, child():
         server.restart()
         assert server.client().ping()
 
 
 @pytest.mark.long
-def test_a_pool_of_the_session_and_a_plugin_that_forks_for_a_test(pytester):
+def test_fixtures_work_with_a_process_pool_and_with_forked_tests(pytester):
     pytester.makeconftest("""
     import os
     from _pytest.runner import runtestprotocol

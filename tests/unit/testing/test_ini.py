@@ -26,12 +26,12 @@ def ini(**values):
         ("config = {'requirepass': 'a # b'} # c", {"requirepass": "a # b"}),
     ],
 )
-def test_options(line, value):
+def test_fixture_options_are_parsed_to_python_values(line, value):
     options = read_fixture_options(ini(redis_sentinel_options=["# first", line]), "redis_sentinel", {})
     assert options == {line.split()[0]: value}
 
 
-def test_versions_and_directives():
+def test_comments_and_quotes_are_stripped_from_versions_and_directives():
     lines = ["maxmemory 1mb # small", "requirepass #1 ; odd", 'masterauth "a # b"', f"user a on {HASH} # her"]
     assert read_fixture_options(
         ini(redis_version='"8.6" # ours', redis_config=lines), "redis_server", {}
@@ -41,7 +41,7 @@ def test_versions_and_directives():
     }
 
 
-def test_variables():
+def test_comments_and_quotes_are_stripped_from_environment_assignments():
     lines = ['A="{url}/1"', "B = '{url} #' # second", "C  # third", '"D={url}"', "E={url};{url}#e"]
     found = read_env_assignments(ini(redis_server_env=lines), "redis_server")
     assert found == ["A={url}/1", "B ={url} #", "C", "D={url}", "E={url};{url}#e"]
@@ -55,6 +55,6 @@ def test_variables():
         ({"redis_config": ["requirepass = secret"]}, "without `=`"),
     ],
 )
-def test_a_value_that_cannot_be_read_is_named(values, cause):
+def test_an_invalid_value_is_named_in_the_error(values, cause):
     with pytest.raises(ValueError, match=cause):
         read_fixture_options(ini(**values), "redis_server", {})

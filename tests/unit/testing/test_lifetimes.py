@@ -35,7 +35,7 @@ class Census:
     work: list[object]
 
 
-def work_of(loop: asyncio.AbstractEventLoop) -> list[object]:
+def pending_work(loop: asyncio.AbstractEventLoop) -> list[object]:
     """The pending tasks and timers of an event loop, except for the current task."""
     timers = [handle for handle in getattr(loop, "_scheduled", ()) if not handle.cancelled()]
     return [*(task for task in asyncio.all_tasks(loop) if task is not asyncio.current_task(loop)), *timers]
@@ -52,7 +52,7 @@ def census() -> Census:
         set(threading.enumerate()),
         set(Path().iterdir()),
         sum(isinstance(each, RunningServer) for each in gc.get_objects()),
-        SHARED.call(lambda: work_of(SHARED.loop)),
+        SHARED.call(lambda: pending_work(SHARED.loop)),
     )
 
 
@@ -151,16 +151,16 @@ def everything_is_gone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, _redis_p
 
 @pytest.mark.usefixtures("everything_is_gone")
 @pytest.mark.long
-def test_two_hundred_starts() -> None:
-    for life, times in BLOCKING.items():
+def test_two_hundred_starts_and_stops_leak_nothing() -> None:
+    for start_and_stop, times in BLOCKING.items():
         for _ in range(times):
-            life()
+            start_and_stop()
 
     async def in_one_loop() -> None:
-        for life, times in ASYNCHRONOUS.items():
+        for start_and_stop, times in ASYNCHRONOUS.items():
             for _ in range(times):
-                await life()
+                await start_and_stop()
             await asyncio.sleep(0)
-            assert not work_of(asyncio.get_running_loop())
+            assert not pending_work(asyncio.get_running_loop())
 
     asyncio.run(in_one_loop())

@@ -29,7 +29,7 @@ def is_running() -> bool:
     return any(thread.name == "pyredis-cluster" for thread in threading.enumerate())
 
 
-def test_ends_with_its_last_holder() -> None:
+def test_the_thread_stops_with_its_last_server() -> None:
     with Server() as one:
         with Server() as other:
             assert other.client().ping()
@@ -38,7 +38,7 @@ def test_ends_with_its_last_holder() -> None:
     assert not is_running()
 
 
-def test_server_that_has_ended_is_told() -> None:
+def test_using_a_server_after_its_block_raises_runtime_error() -> None:
     with Server() as server:
         pass
     with pytest.raises(RuntimeError, match="ended with its block"):
@@ -52,7 +52,7 @@ def press_ctrl_c() -> None:
         os.kill(os.getpid(), signal.SIGINT)
 
 
-def test_ctrl_c_while_servers_start_leaves_none(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_during_the_start_leaves_no_server_running(monkeypatch: pytest.MonkeyPatch) -> None:
     ports: list[int] = []
 
     async def interrupted(cluster: Clustered) -> None:
@@ -67,7 +67,7 @@ def test_ctrl_c_while_servers_start_leaves_none(monkeypatch: pytest.MonkeyPatch)
     assert not is_running()
 
 
-def test_loop_of_its_own_is_needed_to_wait_there() -> None:
+def test_awaiting_the_servers_without_an_asyncio_loop_is_refused() -> None:
     with Server() as server:
         work = SHARED.wait(asyncio.sleep(0))
         with pytest.raises(RuntimeError, match="no running loop of asyncio"):
@@ -75,37 +75,37 @@ def test_loop_of_its_own_is_needed_to_wait_there() -> None:
         assert server.client().ping()
 
 
-def in_child(server: BlockingNode, told: Any) -> None:
+def use_servers_in_child(server: BlockingNode, results: Any) -> None:
     """Run in a forked process: connect to the parent's server as a client, and start a new server.
 
-    The results are put into the queue `told`.
+    The results are put into the queue `results`.
     """
     with server.client() as client:
         client.set("from", "child")
     try:
         server.run("PING")
     except RuntimeError as error:
-        told.put(str(error))
+        results.put(str(error))
     with Server() as own:
-        told.put(own.run("PING"))
+        results.put(own.run("PING"))
 
 
 @pytest.mark.skipif("fork" not in multiprocessing.get_all_start_methods(), reason="no fork here")
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
 @pytest.mark.slow
-def test_forked_process() -> None:
+def test_a_forked_child_can_connect_to_the_parents_server_but_not_control_it() -> None:
     context = multiprocessing.get_context("fork")
-    told = context.Queue()
+    results = context.Queue()
     with Server() as server:
-        child = context.Process(target=in_child, args=(server, told))
+        child = context.Process(target=use_servers_in_child, args=(server, results))
         child.start()
-        assert "forked" in told.get(timeout=20)
-        assert told.get(timeout=20) == b"PONG"
+        assert "forked" in results.get(timeout=20)
+        assert results.get(timeout=20) == b"PONG"
         child.join(20)
         assert child.exitcode == 0
         with server.client() as client:
             assert client.get("from") == b"child"
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection((server.host, server.port))
-    told.close()
-    told.join_thread()
+    results.close()
+    results.join_thread()

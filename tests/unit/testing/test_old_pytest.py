@@ -6,7 +6,7 @@ pytest_plugins = "pytester"
 
 
 @pytest.mark.parametrize("option", ["--redis-find-bugs", "--redis-faults", "-q"])
-def test_fault_options_and_the_marker_are_usage_errors(pytester, monkeypatch, option):
+def test_fault_options_and_the_marker_are_usage_errors_with_old_pytest(pytester, monkeypatch, option):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.delattr(pytest, "version_tuple")
     marker = "@pytest.mark.redis_faults" * (option == "-q")

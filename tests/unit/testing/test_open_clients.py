@@ -26,7 +26,7 @@ def sockets(*clients) -> list[object]:
     return [each._sock for each in idle if each._sock is not None]
 
 
-def test_at_the_end_of_a_block() -> None:
+def test_open_clients_are_disconnected_at_the_end_of_a_with_block() -> None:
     with Server() as server, Cluster() as cluster, SentinelGroup(sentinels=1, quorum=1) as group:
         single, whole, primary = server.client(), cluster.client(), group.client()
         assert all(client.set("key", "value") for client in (single, whole, primary))
@@ -36,7 +36,7 @@ def test_at_the_end_of_a_block() -> None:
     assert not sockets(*clients)
 
 
-def test_at_the_end_of_a_test(pytester: pytest.Pytester) -> None:
+def test_open_clients_are_disconnected_at_the_end_of_a_test(pytester: pytest.Pytester) -> None:
     pytester.makepyfile("""
         kept = []
 
@@ -50,7 +50,7 @@ def test_at_the_end_of_a_test(pytester: pytest.Pytester) -> None:
     pytester.runpytest_inprocess("-p", "no:asyncio", "-p", "no:django").assert_outcomes(passed=2)
 
 
-def test_the_search_for_a_line_keeps_no_client_alive() -> None:
+def test_the_lookup_of_a_call_site_keeps_no_client_alive() -> None:
     def rename(client):
         client.mset({"a": 1})
         client.rename("a", "b")
@@ -92,7 +92,7 @@ LOCKED_OUT = "test_first has ended without stopping this worker"
 
 
 @pytest.mark.parametrize("fixture", ["redis_server", "redis_cluster", "redis_sentinel"])
-def test_workers_that_are_left_behind_take_nothing(pytester: pytest.Pytester, fixture: str) -> None:
+def test_leftover_threads_cannot_consume_the_next_tests_data(pytester: pytest.Pytester, fixture: str) -> None:
     tests = f"""
 subscribers = []
 
@@ -121,7 +121,7 @@ def test_second({fixture}):
 
 
 @pytest.mark.parametrize("fixture", ["async_redis_server", "async_redis_cluster"])
-def test_a_task_that_is_left_behind_takes_nothing(pytester: pytest.Pytester, fixture: str) -> None:
+def test_a_leftover_task_cannot_consume_the_next_tests_data(pytester: pytest.Pytester, fixture: str) -> None:
     tests = f"""
 loop = asyncio.new_event_loop()
 tasks = []
@@ -175,7 +175,7 @@ def suite(redis_server) -> Iterator[Suite]:
     made.client.close()
 
 
-def test_a_client_is_visited_only_after_tests_that_use_it(suite: Suite) -> None:
+def test_a_client_is_checked_only_after_tests_that_use_it(suite: Suite) -> None:
     suite.end_test()
     with mock.patch.object(suite.client.connection_pool, "disconnect") as disconnect:
         suite.end_test()
@@ -191,7 +191,7 @@ def test_a_kept_client_follows_patches_of_its_class(suite: Suite) -> None:
         suite.client.ping()
 
 
-def test_idle_thread_pools_keep_their_client(suite: Suite) -> None:
+def test_idle_thread_pools_can_use_their_client_in_later_tests(suite: Suite) -> None:
     with ThreadPoolExecutor(1) as executor, ThreadPool(1) as pool:
         for _ in range(3):
             assert executor.submit(suite.client.ping).result()
@@ -200,7 +200,9 @@ def test_idle_thread_pools_keep_their_client(suite: Suite) -> None:
 
 
 @pytest.mark.parametrize(("timeout", "is_refused"), [(None, False), (30, True)])
-def test_a_thread_that_waits_on_a_queue(suite: Suite, timeout: int | None, is_refused: bool) -> None:
+def test_a_thread_on_a_queue_is_locked_out_only_if_it_polls(
+    suite: Suite, timeout: int | None, is_refused: bool
+) -> None:
     class Jobs(queue.Queue):
         def _qsize(self) -> int:
             suite.is_waiting.set()

@@ -17,7 +17,7 @@ def outcomes(pytester: pytest.Pytester, source: str, *options: str) -> pytest.Ru
 
 
 @pytest.mark.long
-def test_each_test_finds_all_as_new(pytester: pytest.Pytester) -> None:
+def test_each_test_gets_servers_in_their_initial_state(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """
@@ -65,7 +65,7 @@ def test_each_test_finds_all_as_new(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.long
-def test_asynchronous_tests(pytester: pytest.Pytester) -> None:
+def test_async_fixtures_work_with_pytest_asyncio(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """
@@ -139,7 +139,7 @@ def test_report_of_a_failure_has_events_and_logs(pytester: pytest.Pytester) -> N
 
 
 @pytest.mark.long
-def test_several_processes(pytester: pytest.Pytester) -> None:
+def test_fixtures_work_in_xdist_workers(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """
@@ -158,7 +158,7 @@ def test_several_processes(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.long
-def test_options_are_checked(pytester: pytest.Pytester) -> None:
+def test_invalid_marker_options_fail_with_a_short_message(pytester: pytest.Pytester) -> None:
     result = outcomes(
         pytester,
         """

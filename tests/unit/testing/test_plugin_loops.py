@@ -12,7 +12,7 @@ OPTIONS = ("-q", "-W", "error", "-p", "no:cacheprovider", "-o", "asyncio_default
 
 
 @pytest.mark.long
-def test_loops(pytester: pytest.Pytester) -> None:
+def test_async_fixtures_work_with_anyio_and_uvloop(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         test_anyio="""
         import pytest
@@ -115,7 +115,7 @@ def test_loops(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.long
-def test_interrupted_run(pytester: pytest.Pytester) -> None:
+def test_a_broken_fixture_and_ctrl_c_end_the_run_cleanly(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import pytest

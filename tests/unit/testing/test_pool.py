@@ -88,7 +88,7 @@ def test_idle_groups_are_stopped_when_they_exceed_the_node_limit(pool: Pool, mon
 
 
 @pytest.mark.slow
-def test_servers_with_kept_data_are_not_pushed_out() -> None:
+def test_servers_with_kept_data_are_not_evicted() -> None:
     with contextlib.closing(Pool(keeps_data=True)) as pool:
         lent = []
         for seed in range(7):

@@ -38,7 +38,7 @@ def fail(error: OSError) -> None:
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
-def test_streams(loop: ProgramLoop, host: str) -> None:
+def test_asyncio_streams_work_over_the_simulated_network(loop: ProgramLoop, host: str) -> None:
     loop.network.listen("127.0.0.1", 7000, 1, Echo, fail)
 
     async def speak() -> bytes:
@@ -58,14 +58,14 @@ def test_streams(loop: ProgramLoop, host: str) -> None:
     assert 0.001 < loop.time() < 0.1
 
 
-def test_nobody_there(loop: ProgramLoop) -> None:
+def test_connecting_to_a_port_without_a_listener_is_refused(loop: ProgramLoop) -> None:
     with pytest.raises(
         ConnectionRefusedError, match=r"no server listens on 127\.0\.0\.1:7000 in this virtual time"
     ):
         loop.run(asyncio.open_connection("localhost", 7000))
 
 
-def test_no_other_host(loop: ProgramLoop) -> None:
+def test_host_names_other_than_localhost_do_not_resolve(loop: ProgramLoop) -> None:
     with pytest.raises(socket.gaierror, match=r"no host 'redis\.example'"):
         loop.run(asyncio.open_connection("redis.example", 6379))
 
@@ -87,7 +87,9 @@ _REFUSED: list[tuple[Callable[[], Any], str]] = [
 
 
 @pytest.mark.parametrize(("leave", "reason"), _REFUSED)
-def test_what_leaves_the_program_is_refused(loop: ProgramLoop, leave: Callable[[], Any], reason: str) -> None:
+def test_operations_outside_the_simulation_are_refused(
+    loop: ProgramLoop, leave: Callable[[], Any], reason: str
+) -> None:
     async def main() -> None:
         await leave()
 
@@ -95,7 +97,7 @@ def test_what_leaves_the_program_is_refused(loop: ProgramLoop, leave: Callable[[
         loop.run(main())
 
 
-def test_other_threads_cannot_call_in(loop: ProgramLoop) -> None:
+def test_other_threads_cannot_schedule_callbacks(loop: ProgramLoop) -> None:
     refusals: list[str] = []
 
     def call() -> None:
@@ -111,7 +113,7 @@ def test_other_threads_cannot_call_in(loop: ProgramLoop) -> None:
     assert "no threads" in refusals[0]
 
 
-def test_time_is_limited_and_who_waits_is_told(loop: ProgramLoop) -> None:
+def test_exceeding_the_time_limit_names_the_waiting_tasks(loop: ProgramLoop) -> None:
     never = loop.create_future()
 
     async def wait_in_vain() -> None:
@@ -133,5 +135,5 @@ def test_time_is_limited_and_who_waits_is_told(loop: ProgramLoop) -> None:
     assert loop.time() <= 100
 
 
-def test_ports_are_given_once(loop: ProgramLoop) -> None:
+def test_free_ports_never_returns_a_port_twice(loop: ProgramLoop) -> None:
     assert not set(loop.free_ports(3)) & set(loop.free_ports(3))

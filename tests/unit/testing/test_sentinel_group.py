@@ -39,7 +39,7 @@ async def test_client_finds_the_new_primary_after_the_old_one_was_killed() -> No
 
 
 @pytest.mark.slow
-def test_without_a_loop() -> None:
+def test_a_group_fails_over_without_an_event_loop() -> None:
     with SentinelGroup(replicas=1, sentinels=1, quorum=1, master_name="other") as group:
         assert group.primary is group.servers[0]
         with group.client() as client:
@@ -72,7 +72,7 @@ async def test_primary_that_sentinels_cannot_reach_is_replaced_and_follows_when_
 
 
 @virtual_time
-async def test_options_of_servers_and_sentinels() -> None:
+async def test_config_and_sentinel_config_reach_their_nodes() -> None:
     group = SentinelGroup(
         replicas=0,
         config={"maxmemory": "10mb", "requirepass": "secret"},
@@ -87,19 +87,19 @@ async def test_options_of_servers_and_sentinels() -> None:
             await group.fail_over()
 
 
-def test_files_are_in_memory() -> None:
+def test_the_dir_directive_is_refused() -> None:
     with pytest.raises(ValueError, match="in memory"):
         SentinelGroup(config={"dir": "/tmp"})
 
 
-def test_directives_are_checked() -> None:
+def test_unknown_sentinel_directives_are_refused() -> None:
     with pytest.raises(ValueError, match="there is no directive 'no-such'"):
         SentinelGroup(sentinel_config={"no-such": 1}).__enter__()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("down_after_ms", "least_s", "most_s"), [(500, 0.5, 1.4), (1000, 1.9, 2.8)])
-def test_from_a_second_up_an_outage_lasts_as_with_real_sentinels(
+def test_an_outage_has_its_real_length_if_down_after_is_at_least_a_second(
     down_after_ms: int, least_s: float, most_s: float
 ) -> None:
     async def outage_s() -> float:

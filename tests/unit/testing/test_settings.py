@@ -32,7 +32,7 @@ async def test_a_value_with_spaces_is_one_value(tmp_path: Path) -> None:
     assert (directory / "dump.rdb").exists()
 
 
-async def test_directives_of_several_words_and_lines() -> None:
+async def test_a_directive_can_have_several_words_and_lines() -> None:
     config: dict[str, DirectiveValue] = {
         "client-output-buffer-limit": ["normal 1mb 0 0", "pubsub 2mb 0 0"],
         "rename_command": ["FLUSHALL ''", "GET HOLEN"],
@@ -68,7 +68,7 @@ async def test_clients_and_urls_have_the_password(config: dict[str, DirectiveVal
         assert cluster.node_for("key") is cluster.nodes[0]
 
 
-async def test_a_password_that_was_changed() -> None:
+async def test_clients_use_a_password_changed_by_config_set() -> None:
     async with Server(config={"requirepass": "first"}) as server:
         server.run("CONFIG", "SET", "requirepass", "second")
         async with server.client() as client:
@@ -127,7 +127,7 @@ async def test_sentinels_find_the_address_of_bind() -> None:
         assert await client.get("key") == b"value"
 
 
-async def test_log_file(tmp_path: Path) -> None:
+async def test_the_log_is_written_to_logfile(tmp_path: Path) -> None:
     path = tmp_path / "server.log"
     async with Server(config={"logfile": str(path), "loglevel": "verbose"}) as server:
         assert path.read_text().splitlines() == list(server.log)
@@ -145,13 +145,13 @@ async def test_log_file(tmp_path: Path) -> None:
         ("shutdown-on-sigterm", "nosave"),
     ],
 )
-async def test_what_only_a_process_can_do_is_refused(name: str, value: DirectiveValue) -> None:
+async def test_directives_that_need_their_own_process_are_refused(name: str, value: DirectiveValue) -> None:
     with pytest.raises(ValueError, match=f"{name} .* has no effect in a test: "):
         async with Server(config={name: value}):
             pass
 
 
-def test_what_servers_of_a_group_cannot_share_is_refused() -> None:
+def test_directives_that_a_group_cannot_share_are_refused() -> None:
     for name in ("Dir", "port", "cluster_enabled"):
         with pytest.raises(ValueError, match="cannot be set"):
             Cluster(config={name: "1"})
@@ -162,7 +162,7 @@ def test_what_servers_of_a_group_cannot_share_is_refused() -> None:
 USERS = ["alice on >secret ~app:* +@all", "bob on nopass ~* +@read +@connection +cluster +info"]
 
 
-async def test_clients_of_configured_users() -> None:
+async def test_clients_get_the_password_of_their_configured_user() -> None:
     async with Cluster(config={"user": USERS}) as cluster:
         async with cluster.client(username="alice") as alice, cluster.client(username="bob") as bob:
             assert await alice.set("app:1", "value")

@@ -21,7 +21,7 @@ def disk() -> Iterator[SimulatedDisk]:
     loop.close()
 
 
-def test_holds_what_was_written(disk: SimulatedDisk) -> None:
+def test_files_can_be_written_renamed_truncated_and_removed(disk: SimulatedDisk) -> None:
     with disk.create("/data/a") as first, disk.append_to("/data/a") as second:
         first.write(b"one")
         second.write(b"two")
@@ -58,24 +58,24 @@ def test_power_failure_loses_what_was_not_synced(disk: SimulatedDisk) -> None:
     assert (disk.names("/data"), disk.read("/data/kept")) == (["kept"], b"synced")
 
 
-def test_syncing_covers_what_was_written_before(disk: SimulatedDisk) -> None:
+def test_a_background_sync_covers_only_earlier_writes(disk: SimulatedDisk) -> None:
     file = disk.create("/data/a")
     disk.sync_directory("/data")
     file.write(b"before")
     told: list[OSError | None] = []
     file.sync_soon(told.append)
     file.write(b" after")
-    disk.loop.run_until_complete(_pass(1))
+    disk.loop.run_until_complete(_sleep(1))
     assert told == [None]
     disk.lose_power()
     assert disk.read("/data/a") == b"before"
 
 
-async def _pass(seconds: float) -> None:
+async def _sleep(seconds: float) -> None:
     await asyncio.sleep(seconds)
 
 
-def test_refuses_when_full_or_broken(disk: SimulatedDisk) -> None:
+def test_writes_fail_on_a_full_or_broken_disk(disk: SimulatedDisk) -> None:
     disk.capacity = 10
     file = disk.create("/data/a")
     file.write(b"0123456789")
@@ -88,7 +88,7 @@ def test_refuses_when_full_or_broken(disk: SimulatedDisk) -> None:
             attempt()
 
 
-def test_single_operations_fail_while_they_are_said_to(disk: SimulatedDisk) -> None:
+def test_an_operation_fails_while_it_is_listed_in_failures(disk: SimulatedDisk) -> None:
     file = disk.create("/data/a")
     disk.failures["write"] = OSError(errno.ENOSPC, "No space left on device")
     disk.short_bytes = 3
@@ -100,20 +100,20 @@ def test_single_operations_fail_while_they_are_said_to(disk: SimulatedDisk) -> N
     assert (disk.read("/data/a"), disk.synced("/data/a")) == (b"hal and all", b"hal")
 
 
-def test_syncs_end_when_told(disk: SimulatedDisk) -> None:
+def test_held_syncs_complete_only_at_finish_syncs(disk: SimulatedDisk) -> None:
     disk.holds_syncs = True
     file = disk.create("/data/a")
     file.write(b"x")
     told: list[OSError | None] = []
     file.sync_soon(told.append)
-    disk.loop.run_until_complete(_pass(10))
+    disk.loop.run_until_complete(_sleep(10))
     assert (told, disk.synced("/data/a")) == ([], b"")
     disk.finish_syncs()
     assert (told, disk.synced("/data/a")) == ([None], b"x")
 
 
 @pytest.mark.parametrize("path", ["/data/none", "/nowhere/a"])
-def test_what_is_not_there_is_not_found(disk: SimulatedDisk, path: str) -> None:
+def test_missing_paths_raise_file_not_found(disk: SimulatedDisk, path: str) -> None:
     for attempt in (disk.read, disk.size, disk.remove):
         with pytest.raises(FileNotFoundError):
             attempt(path)

@@ -52,19 +52,19 @@ def world() -> Iterator[NetworkWorld]:
     loop.close()
 
 
-def _failed(error: OSError) -> None:
+def _fail_on_accept_error(error: OSError) -> None:
     raise AssertionError(error)
 
 
 Scenario = Callable[[NetworkWorld, End, End], Awaitable[None]]
 
 
-def _connected(world: NetworkWorld, scenario: Scenario) -> None:
+def _run_connected(world: NetworkWorld, scenario: Scenario) -> None:
     """Run a scenario with a connection from the host HERE to the host THERE."""
 
     async def main() -> None:
         here, there = End(), End()
-        world.host(THERE).listen("*", PORT, 5, lambda: there, _failed)
+        world.host(THERE).listen("*", PORT, 5, lambda: there, _fail_on_accept_error)
         await world.host(HERE).connect(lambda: here, THERE, PORT)
         await scenario(world, here, there)
 
@@ -84,18 +84,18 @@ def test_bytes_arrive_in_order_after_their_latency(world: NetworkWorld) -> None:
         await asyncio.sleep(0.6)
         assert there.data == b"".join(b"%d " % number for number in range(20))
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_ends_have_names(world: NetworkWorld) -> None:
+def test_both_ends_report_matching_addresses(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         assert here.transport.get_extra_info("peername") == (THERE, PORT)
         assert there.transport.get_extra_info("peername") == here.transport.get_extra_info("sockname")
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_what_a_lossy_link_loses_comes_later(world: NetworkWorld) -> None:
+def test_data_lost_on_a_lossy_link_is_retransmitted(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.set_quality(HERE, THERE, LinkQuality(loss=0.5))
         for _ in range(10):
@@ -105,7 +105,7 @@ def test_what_a_lossy_link_loses_comes_later(world: NetworkWorld) -> None:
         await asyncio.sleep(20)
         assert len(there.data) == 10
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
 def test_a_cut_holds_back_one_direction_until_it_heals(world: NetworkWorld) -> None:
@@ -119,12 +119,12 @@ def test_a_cut_holds_back_one_direction_until_it_heals(world: NetworkWorld) -> N
         await asyncio.sleep(1)
         assert there.data == b"forth"
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_connecting_through_a_cut_is_tried_again(world: NetworkWorld) -> None:
+def test_a_connection_attempt_is_retried_until_the_partition_heals(world: NetworkWorld) -> None:
     async def main() -> None:
-        world.host(THERE).listen("*", PORT, 5, End, _failed)
+        world.host(THERE).listen("*", PORT, 5, End, _fail_on_accept_error)
         world.partition([HERE], [THERE])
         world.loop.call_later(10, world.heal)
         end = End()
@@ -137,13 +137,13 @@ def test_connecting_through_a_cut_is_tried_again(world: NetworkWorld) -> None:
     world.loop.run(main())
 
 
-def test_nobody_listening_refuses(world: NetworkWorld) -> None:
+def test_connecting_without_a_listener_is_refused(world: NetworkWorld) -> None:
     async def main() -> None:
         with pytest.raises(ConnectionRefusedError):
             await world.host(HERE).connect(End, THERE, PORT)
-        listener = world.host(THERE).listen("*", PORT, 5, End, _failed)
+        listener = world.host(THERE).listen("*", PORT, 5, End, _fail_on_accept_error)
         with pytest.raises(OSError, match="in use"):
-            world.host(THERE).listen("*", PORT, 5, End, _failed)
+            world.host(THERE).listen("*", PORT, 5, End, _fail_on_accept_error)
         listener.close()
         with pytest.raises(ConnectionRefusedError):
             await world.host(HERE).connect(End, THERE, PORT)
@@ -152,7 +152,7 @@ def test_nobody_listening_refuses(world: NetworkWorld) -> None:
     world.loop.run(main())
 
 
-def test_closing_sends_what_was_written(world: NetworkWorld) -> None:
+def test_close_delivers_the_data_written_before(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         here.transport.write(b"last words")
         here.transport.close()
@@ -164,10 +164,10 @@ def test_closing_sends_what_was_written(world: NetworkWorld) -> None:
         )
         assert not world.pipes
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_writing_to_who_has_closed_is_answered_with_a_reset(world: NetworkWorld) -> None:
+def test_writing_to_a_closed_peer_resets_the_connection(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.cut(HERE, THERE)
         here.transport.abort()
@@ -179,7 +179,7 @@ def test_writing_to_who_has_closed_is_answered_with_a_reset(world: NetworkWorld)
         assert there.events[-1].startswith("lost")
         assert not world.pipes
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
 def test_a_reader_that_pauses_stops_the_writer(world: NetworkWorld) -> None:
@@ -193,17 +193,17 @@ def test_a_reader_that_pauses_stops_the_writer(world: NetworkWorld) -> None:
         await asyncio.sleep(1)
         assert (here.events, len(there.data)) == (["made", "pause", "resume"], 300_000)
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_a_process_that_ends_is_noticed_and_a_host_without_power_is_not(world: NetworkWorld) -> None:
+def test_peers_notice_a_process_exit_but_not_a_power_loss(world: NetworkWorld) -> None:
     async def scenario(world: NetworkWorld, here: End, there: End) -> None:
         world.end_process(THERE)
         await asyncio.sleep(1)
         assert here.events == ["made", "eof", "lost"]
         assert there.events == ["made"]
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
 def test_a_host_without_power_is_silent(world: NetworkWorld) -> None:
@@ -217,13 +217,13 @@ def test_a_host_without_power_is_silent(world: NetworkWorld) -> None:
         assert here.events == ["made", "lost ConnectionResetError"]
         assert not world.pipes
 
-    _connected(world, scenario)
+    _run_connected(world, scenario)
 
 
-def test_a_paused_listener_accepts_later(world: NetworkWorld) -> None:
+def test_a_paused_listener_accepts_connections_after_resume(world: NetworkWorld) -> None:
     async def main() -> None:
         there = End()
-        listener = world.host(THERE).listen("*", PORT, 5, lambda: there, _failed)
+        listener = world.host(THERE).listen("*", PORT, 5, lambda: there, _fail_on_accept_error)
         listener.pause()
         here = End()
         await world.host(HERE).connect(lambda: here, THERE, PORT)

@@ -35,7 +35,7 @@ def test_keys_expire_in_virtual_time() -> None:
         ("lose_power", "always", True),
     ],
 )
-def test_what_a_server_keeps(how: str, policy: str, survives: bool) -> None:
+def test_data_survives_a_crash_according_to_the_fsync_policy(how: str, policy: str, survives: bool) -> None:
     with SimulatedWorld(1) as world:
         host = world.host(appendonly=True, appendfsync=policy)
 
@@ -57,7 +57,7 @@ def test_what_a_server_keeps(how: str, policy: str, survives: bool) -> None:
         world.run(scenario())
 
 
-def _story(seed: int) -> str:
+def _timeline(seed: int) -> str:
     with SimulatedWorld(seed) as world:
         world.network.quality.jitter_s = 0.01
         nodes = [world.host(port=7000, cluster_enabled=True, cluster_node_timeout=500) for _ in range(3)]
@@ -77,9 +77,9 @@ def _story(seed: int) -> str:
         return world.story(1000)
 
 
-def test_the_same_seed_tells_the_same_story() -> None:
-    assert _story(5) == _story(5)
-    assert _story(5) != _story(6)
+def test_the_same_seed_gives_the_same_timeline() -> None:
+    assert _timeline(5) == _timeline(5)
+    assert _timeline(5) != _timeline(6)
 
 
 def test_a_paused_server_answers_when_it_is_resumed() -> None:
@@ -99,7 +99,7 @@ def test_a_paused_server_answers_when_it_is_resumed() -> None:
         world.run(scenario())
 
 
-def test_observers_hear_of_events_as_they_happen() -> None:
+def test_observers_are_called_for_each_event() -> None:
     with SimulatedWorld(1) as world:
         host = world.host()
         heard: list[tuple[float, str, str]] = []

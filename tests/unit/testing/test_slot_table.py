@@ -54,7 +54,7 @@ CHANGES = {
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_a_new_client_has_the_table_of_a_plain_one(redis_cluster, change):
+def test_a_new_client_has_the_same_slot_table_as_a_plain_client(redis_cluster, change):
     redis_cluster.client().close()
     CHANGES[change](redis_cluster)
     let_nodes_agree(redis_cluster)  # The two clients may ask different nodes.
@@ -70,7 +70,7 @@ def test_a_new_client_has_the_table_of_a_plain_one(redis_cluster, change):
     assert not any("execute_command" in vars(node.redis_connection) for node in client.get_nodes())
 
 
-async def test_a_new_asynchronous_client_has_the_table_of_a_plain_one(async_redis_cluster):
+async def test_a_new_async_client_has_the_same_slot_table_as_a_plain_client(async_redis_cluster):
     async with async_redis_cluster.client() as client:
         assert requests_for_slots(async_redis_cluster) == 1
         assert is_lazy(client)
@@ -120,7 +120,7 @@ async def test_an_asynchronous_client_can_start_after_a_failure(async_redis_clus
         assert await client.incr("n") == 1
 
 
-def test_a_missing_slot_is_noticed(redis_cluster):
+def test_a_client_reports_an_uncovered_slot(redis_cluster):
     for node in redis_cluster.nodes:
         node.run("CLUSTER", "DELSLOTS", 5)
     with pytest.raises(redis.exceptions.RedisClusterException, match="16383 of 16384 covered"):
@@ -142,7 +142,7 @@ def test_a_reply_without_each_slot_exactly_once_is_not_shortened(reply):
     assert _complete_ranges(reply) == []
 
 
-def test_an_unknown_manager_starts_in_its_own_way(redis_cluster, monkeypatch):
+def test_an_unrecognized_nodes_manager_is_not_hooked(redis_cluster, monkeypatch):
     initialize = redis.cluster.NodesManager.initialize
     monkeypatch.setattr(redis.cluster.NodesManager, "initialize", lambda self: initialize(self))
     client = redis_cluster.client()
@@ -150,7 +150,7 @@ def test_an_unknown_manager_starts_in_its_own_way(redis_cluster, monkeypatch):
     assert client.incr("n") == 1
 
 
-async def test_an_unknown_asynchronous_manager_starts_in_its_own_way(async_redis_cluster, monkeypatch):
+async def test_an_unrecognized_async_nodes_manager_is_not_hooked(async_redis_cluster, monkeypatch):
     manager = redis.asyncio.cluster.NodesManager
     initialize = manager.initialize
     monkeypatch.setattr(manager, "initialize", lambda self, **options: initialize(self, **options))

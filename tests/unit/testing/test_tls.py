@@ -13,7 +13,7 @@ from pyredis_cluster import Cluster, Server, virtual_time
 pytestmark = pytest.mark.slow
 
 
-async def test_a_server() -> None:
+async def test_a_tls_server_accepts_only_tls_clients() -> None:
     async with Server(tls=True, config={"requirepass": "secret"}) as server:
         assert server.url == f"rediss://:secret@127.0.0.1:{server.port}"
         async with server.client() as client:
@@ -28,7 +28,7 @@ async def test_a_server() -> None:
 
 
 @pytest.mark.redis_cluster(tls=True, node_timeout_ms=500)
-def test_a_cluster(redis_cluster) -> None:
+def test_a_tls_cluster_fails_over(redis_cluster) -> None:
     with redis_cluster.client() as client:
         assert client.set("key", "value")
         redis_cluster.node_for("key").kill()
@@ -36,7 +36,7 @@ def test_a_cluster(redis_cluster) -> None:
         assert client.get("key") == b"value"
 
 
-async def test_slots_move() -> None:
+async def test_slots_move_between_tls_nodes() -> None:
     async with Cluster(tls=True, replicas_per_primary=0) as cluster, cluster.client() as client:
         await client.set("foo", "value")
         target = next(node for node in cluster.primaries if node is not cluster.node_for("foo"))
@@ -49,7 +49,7 @@ async def test_slots_move() -> None:
             assert moved.value.port == target.port
 
 
-async def test_a_restored_snapshot() -> None:
+async def test_a_snapshot_is_restored_into_another_tls_cluster() -> None:
     async with Cluster(tls=True, primaries=2) as cluster, cluster.client() as client:
         await client.set("key", "value")
         snapshot = cluster.snapshot()
@@ -60,7 +60,7 @@ async def test_a_restored_snapshot() -> None:
 
 
 @pytest.mark.redis_sentinel(tls=True, down_after_ms=300)
-def test_sentinels(redis_sentinel) -> None:
+def test_sentinels_fail_over_with_tls(redis_sentinel) -> None:
     with redis_sentinel.client() as client:
         assert client.set("key", "value")
         assert client.wait(2, 10_000) == 2
@@ -70,7 +70,7 @@ def test_sentinels(redis_sentinel) -> None:
 
 
 @virtual_time
-async def test_virtual_time() -> None:
+async def test_a_tls_cluster_fails_over_in_virtual_time() -> None:
     async with Cluster(tls=True) as cluster, cluster.client() as client:
         await client.set("key", "value")
         cluster.node_for("key").kill()
@@ -78,7 +78,7 @@ async def test_virtual_time() -> None:
         assert await client.get("key") == b"value"
 
 
-async def test_faults_and_time() -> None:
+async def test_partitions_and_clock_advances_work_with_tls() -> None:
     async with Cluster(tls=True, node_timeout_ms=5000) as cluster, cluster.client() as client:
         await client.set("key", "value")
         await cluster.clock.advance(1)  # the replica gets the key
@@ -93,7 +93,7 @@ async def test_faults_and_time() -> None:
         assert await client.get("key") == b"value"
 
 
-async def test_a_false_topology() -> None:
+async def test_a_topology_fault_reports_the_tls_port() -> None:
     async with Cluster(tls=True, replicas_per_primary=0) as cluster:
         one, other = cluster.nodes[:2]
         async with one.client() as client:

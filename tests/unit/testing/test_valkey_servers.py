@@ -88,7 +88,7 @@ async def test_a_write_during_failover_is_redirected_when_the_new_primary_is_rea
         ),
     ],
 )
-def test_log_formats(layout, time, line):
+def test_log_lines_follow_the_configured_format(layout, time, line):
     with Server(valkey_version="9.1", config={"enable-debug-command": "yes"}) as server:
         server.run("CONFIG", "SET", "log-format", layout, "log-timestamp-format", time)
         server.run("DEBUG", "LOG", '"a"')
@@ -135,7 +135,7 @@ async def test_a_cluster_node_restarts_with_keys_in_several_databases():
 
 
 @virtual_time
-async def test_a_script_is_told_that_another_node_has_its_key():
+async def test_a_script_gets_an_error_for_a_key_of_another_node():
     async with Cluster(valkey_version="8.1", primaries=2, replicas_per_primary=0) as cluster:
         error = cluster.nodes[0].run("EVAL", "return server.pcall('get', 'a').err", "0")
         assert error == b"ERR Script attempted to access a non local key in a cluster node"

@@ -18,7 +18,7 @@ def loop() -> Iterator[VirtualLoop]:
     made.close()
 
 
-def test_hours_pass_in_no_time(loop: VirtualLoop) -> None:
+def test_sleeping_for_hours_takes_no_real_time(loop: VirtualLoop) -> None:
     started_s = time.monotonic()
     loop.run(asyncio.sleep(36_000))
     assert loop.time() == pytest.approx(36_000)
@@ -37,7 +37,7 @@ def test_timers_fire_in_order(loop: VirtualLoop) -> None:
     assert fired == [("a", 0.1), ("b", 0.2), ("c", 0.3)]
 
 
-def test_timeouts_work(loop: VirtualLoop) -> None:
+def test_asyncio_timeout_expires_in_virtual_time(loop: VirtualLoop) -> None:
     async def wait() -> None:
         async with asyncio.timeout(5):
             await asyncio.Event().wait()
@@ -47,12 +47,12 @@ def test_timeouts_work(loop: VirtualLoop) -> None:
     assert loop.time() == pytest.approx(5)
 
 
-def test_waiting_for_nothing_is_an_error(loop: VirtualLoop) -> None:
+def test_waiting_forever_raises_deadlock_error(loop: VirtualLoop) -> None:
     with pytest.raises(DeadlockError):
         loop.run(asyncio.Event().wait())
 
 
-def test_closing_cancels_what_is_left() -> None:
+def test_close_cancels_unfinished_tasks() -> None:
     loop = VirtualLoop()
     ended: list[str] = []
 
@@ -88,7 +88,7 @@ def test_a_cancelled_timer_does_not_move_time(loop: VirtualLoop) -> None:
     assert loop.time() == pytest.approx(1)
 
 
-def test_what_a_callback_raises_is_raised_in_the_end(loop: VirtualLoop) -> None:
+def test_run_raises_the_error_of_a_failed_callback(loop: VirtualLoop) -> None:
     def fail() -> None:
         raise LookupError("what was to be found")
 

@@ -47,25 +47,25 @@ async def follow_a_failover() -> str:
 
 @pytest.mark.slow
 @pytest.mark.long
-def test_fifteen_seconds_of_failover_in_virtual_time() -> None:
+def test_a_client_follows_a_failover_with_each_seed() -> None:
     for seed in range(SEEDS):
         virtual_time.run(follow_a_failover(), seed=seed)
 
 
 @pytest.mark.slow
-def test_a_seed_repeats_and_others_differ() -> None:
-    stories = [
+def test_the_same_seed_repeats_a_run_and_another_seed_does_not() -> None:
+    timelines = [
         # The log contains the real process id, which has nothing to do with the seed.
         re.sub(
             rf"\b{os.getpid()}\b", "pid", virtual_time.run(follow_a_failover(), seed=seed, unix_time_s=10**9)
         )
         for seed in (7, 7, 8)
     ]
-    assert stories[0] == stories[1] != stories[2]
+    assert timelines[0] == timelines[1] != timelines[2]
 
 
 @virtual_time
-async def test_expiry_follows() -> None:
+async def test_keys_expire_in_virtual_time() -> None:
     async with Server() as server, server.client() as client:
         await client.set("key", "value", ex=60)
         # The servers' clocks start with the real time, so that absolute times from clients are valid.
@@ -94,7 +94,7 @@ def test_a_seed_has_the_same_events_at_the_same_times() -> None:
 
 
 @virtual_time(unix_time_s=10**9)
-async def test_the_module_time_follows() -> None:
+async def test_the_time_module_returns_virtual_time() -> None:
     loop = asyncio.get_running_loop()
     await asyncio.sleep(40)
     assert time.monotonic() == monotonic() == loop.time() == pytest.approx(40)
@@ -103,7 +103,7 @@ async def test_the_module_time_follows() -> None:
     assert time.time_ns() == pytest.approx((10**9 + 40) * 10**9)
 
 
-def test_real_time_goes_on_outside() -> None:
+def test_other_threads_keep_the_real_time() -> None:
     real = time.monotonic
 
     async def wait() -> float:
@@ -154,7 +154,7 @@ async def test_a_partition_takes_virtual_time() -> None:
 @pytest.mark.parametrize("seed", [1, 2])
 @virtual_time(seed=5)
 @pytest.mark.slow
-async def test_fixtures_and_parameters_are_pytests(seed: int, tmp_path: object) -> None:
+async def test_a_decorated_test_gets_pytest_fixtures_and_parameters(seed: int, tmp_path: object) -> None:
     await asyncio.sleep(100 * seed)
     assert tmp_path
     assert now_s() == pytest.approx(100 * seed)
@@ -162,12 +162,12 @@ async def test_fixtures_and_parameters_are_pytests(seed: int, tmp_path: object) 
 
 class TestOfAClass:
     @virtual_time
-    async def test_methods_too(self) -> None:
+    async def test_the_decorator_works_on_methods(self) -> None:
         await asyncio.sleep(1)
         assert now_s() == pytest.approx(1)
 
 
-def test_result_and_chance() -> None:
+def test_random_results_follow_the_seed_and_global_state_is_restored() -> None:
     async def draw() -> tuple[float, object]:
         async with Server() as server, Redis(host="localhost", port=server.port) as client:
             await client.sadd("set", *range(100))
@@ -179,7 +179,7 @@ def test_result_and_chance() -> None:
     assert random.getstate() == state
 
 
-def test_who_waits_in_vain_is_told() -> None:
+def test_deadlock_error_names_the_waiting_task() -> None:
     async def wait() -> None:
         async with Server() as server, Redis(port=server.port, socket_timeout=None) as client:
             await client.blpop(["list"], 0)
@@ -191,7 +191,7 @@ def test_who_waits_in_vain_is_told() -> None:
     assert any("seed=4" in note for note in caught.value.__notes__)
 
 
-def test_what_cannot_be_in_virtual_time() -> None:
+def test_threads_and_real_files_are_refused_in_virtual_time() -> None:
     async def use_a_thread() -> None:
         with Server():
             pass
@@ -208,12 +208,12 @@ def test_what_cannot_be_in_virtual_time() -> None:
         virtual_time(lambda: None)  # type: ignore[arg-type, return-value]
 
 
-async def test_it_has_a_loop_of_its_own() -> None:
+async def test_virtual_time_cannot_start_inside_a_running_loop() -> None:
     with pytest.raises(RuntimeError, match="cannot begin inside another one"):
         virtual_time.run(asyncio.sleep(1))
 
 
-def test_servers_of_fixtures_are_told_apart() -> None:
+def test_real_time_servers_cannot_be_used_in_virtual_time() -> None:
     pool = Pool(LoopThread())
     try:
         with pool.lend(Server, {}) as lent:
@@ -230,7 +230,7 @@ def test_servers_of_fixtures_are_told_apart() -> None:
 
 @pytest.mark.slow
 @virtual_time
-async def test_sentinels_watch_in_virtual_time() -> None:
+async def test_sentinels_fail_over_in_virtual_time() -> None:
     async with SentinelGroup(down_after_ms=10_000) as group, group.client() as client:
         await client.set("key", "value")
         await group.wait_ready()
@@ -243,7 +243,7 @@ async def test_sentinels_watch_in_virtual_time() -> None:
 
 
 @virtual_time
-async def test_sentinels_start_no_programs() -> None:
+async def test_sentinel_scripts_are_refused_in_virtual_time() -> None:
     with pytest.raises(StartError, match="non existing or non executable"):
         async with SentinelGroup(sentinel_config={"notification-script": "/bin/true"}):
             pass

@@ -66,7 +66,9 @@ def is_direct(client, midway):
 @needs_direct
 @pytest.mark.parametrize("error", [TooLateError, KeyboardInterrupt])
 @pytest.mark.parametrize("name", ["SIGINT", "SIGALRM", "SIGUSR1"])
-def test_a_handler_raises_in_the_caller_and_the_transaction_runs_once(redis_server, midway, name, error):
+def test_a_signal_handler_raises_in_the_caller_and_the_transaction_runs_once(
+    redis_server, midway, name, error
+):
     def handle(*_):
         raise error
 
@@ -89,7 +91,7 @@ def test_a_handler_raises_in_the_caller_and_the_transaction_runs_once(redis_serv
 
 
 @needs_direct
-def test_a_handler_may_use_a_client(redis_server, midway):
+def test_a_signal_handler_may_use_a_client(redis_server, midway):
     client, seen = redis_server.client(**ONCE), []
     before = signal.signal(signal.SIGALRM, lambda *_: seen.append(client.mget("debit", "credit")))
     try:
@@ -104,7 +106,7 @@ def test_a_handler_may_use_a_client(redis_server, midway):
 
 @needs_direct
 @pytest.mark.parametrize("name", ["SIGINT", "SIGALRM"])
-async def test_a_handler_cannot_raise_in_the_socket_of_an_event_loop(async_redis_server, midway, name):
+async def test_a_signal_handler_cannot_raise_inside_an_asyncio_socket_write(async_redis_server, midway, name):
     """The loop would close the connection, and the client would send its transaction again."""
     threads, number = [], getattr(signal, name)
     before = signal.signal(number, lambda *_: None)
@@ -119,13 +121,13 @@ async def test_a_handler_cannot_raise_in_the_socket_of_an_event_loop(async_redis
     assert threading.get_ident() not in threads
 
 
-def test_threads_into_which_exceptions_may_be_thrown_run_no_server_code(redis_server, midway):
+def test_server_code_never_runs_inline_outside_the_main_thread(redis_server, midway):
     with ThreadPoolExecutor(1) as pool:
         assert not pool.submit(is_direct, redis_server.client(), midway).result()
 
 
 @needs_direct
-def test_a_server_whose_command_was_cut_short_all_the_same_shows_no_data(midway):
+def test_a_server_stops_if_a_command_is_interrupted_halfway(midway):
     def interrupt():
         if threading.current_thread() is threading.main_thread():
             raise KeyboardInterrupt
@@ -145,7 +147,7 @@ def test_a_server_whose_command_was_cut_short_all_the_same_shows_no_data(midway)
         assert client.dbsize() == 0
 
 
-def test_transactions_run_whole_near_the_recursion_limit(redis_server):
+def test_transactions_stay_atomic_near_the_recursion_limit(redis_server):
     client = redis_server.client(**ONCE)
 
     def descend(room):
@@ -189,7 +191,7 @@ def test_a_finalizer_may_send_a_command(redis_server, midway, by_url, generation
 
 
 @pytest.mark.parametrize("generation", [0, 1, 2])
-def test_garbage_is_still_finalized_in_the_order_of_its_age(redis_server, generation):
+def test_garbage_is_finalized_oldest_first(redis_server, generation):
     order = []
 
     class Garbage:

@@ -22,7 +22,7 @@ NODE_TIMEOUT_MS = 200
 
 
 class TestServer:
-    async def test_in_a_running_loop(self) -> None:
+    async def test_a_server_runs_in_the_tests_event_loop(self) -> None:
         config: dict[str, str | int | bool] = {"maxmemory": "10mb", "maxmemory_policy": "allkeys-lru"}
         async with Server(config=config) as server, server.client(decode_responses=True) as client:
             await client.set("key", "value")
@@ -31,7 +31,7 @@ class TestServer:
             assert shown == {"maxmemory": str(10 << 20), "maxmemory-policy": "allkeys-lru"}
         assert not server.is_up
 
-    def test_without_a_loop(self, _redis_pool: Pool) -> None:  # noqa: PT019 - it is used
+    def test_a_server_runs_without_an_event_loop_and_leaves_no_thread(self, _redis_pool: Pool) -> None:  # noqa: PT019 - it is used
         _redis_pool.close()
         with Server() as server:
             with server.client() as client:
@@ -40,7 +40,7 @@ class TestServer:
             assert any("Ready to accept connections" in line for line in server.log)
         assert not any(thread.name == "pyredis-cluster" for thread in threading.enumerate())
 
-    async def test_what_was_saved_survives_a_restart_but_not_what_was_not(self) -> None:
+    async def test_only_saved_data_survives_a_restart(self) -> None:
         async with Server() as server:
             async with server.client() as client:
                 await client.set("saved", "1")
@@ -54,7 +54,7 @@ class TestServer:
             async with server.client() as client:
                 assert await client.keys() == [b"saved"]
 
-    async def test_pause_is_silence_on_every_connection(self) -> None:
+    async def test_a_paused_server_answers_on_no_connection(self) -> None:
         async with Server() as server, server.client(socket_timeout=0.05, retry=None) as client:
             await client.ping()
             server.pause()
@@ -64,7 +64,7 @@ class TestServer:
             server.resume()
             assert await client.ping()
 
-    def test_port_that_is_taken_is_told(self) -> None:
+    def test_a_port_in_use_raises_start_error(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as taken:
             port = taken.getsockname()[1]
             with pytest.raises(StartError, match=f"127.0.0.1:{port}: bind: Address already in use"):
@@ -79,14 +79,14 @@ class TestServer:
             ({"dir": "/no/such"}, "dir '/no/such': no such directory"),
         ],
     )
-    def test_directives_are_checked(self, config: dict[str, str | int | bool], reason: str) -> None:
+    def test_invalid_directives_are_refused(self, config: dict[str, str | int | bool], reason: str) -> None:
         with pytest.raises(ValueError, match=reason):
             Server(config=config).__enter__()
 
 
 @pytest.mark.slow
 class TestCluster:
-    async def test_follows_a_failover(self) -> None:
+    async def test_a_cluster_client_follows_a_failover(self) -> None:
         async with Cluster(node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
             assert (len(cluster.primaries), len(cluster.replicas)) == (3, 3)
             async with cluster.client() as client:
@@ -102,7 +102,7 @@ class TestCluster:
                 assert owner.is_replica
                 assert owner.primary_id == successor.node_id
 
-    def test_without_a_loop(self) -> None:
+    def test_a_cluster_runs_without_an_event_loop(self) -> None:
         with Cluster(primaries=2, replicas_per_primary=0, node_timeout_ms=NODE_TIMEOUT_MS) as cluster:
             with cluster.client() as client:
                 for number in range(100):
@@ -111,14 +111,14 @@ class TestCluster:
             assert cluster.node_for(0) is cluster.nodes[0]
             assert cluster.node_for(16383) is cluster.nodes[1]
 
-    async def test_two_at_once_in_one_loop(self) -> None:
+    async def test_two_clusters_in_one_loop_are_independent(self) -> None:
         async with Cluster(primaries=1, replicas_per_primary=0) as one, Cluster(primaries=1) as other:
             async with one.client() as client:
                 await client.set("key", "value")
             async with other.client() as client:
                 assert await client.get("key") is None
 
-    async def test_ports_may_be_given(self) -> None:
+    async def test_a_cluster_listens_on_the_given_ports(self) -> None:
         reservation = PortReservation(2, with_bus=True)
         try:
             async with Cluster(primaries=2, replicas_per_primary=0, ports=reservation.ports) as cluster:
@@ -140,7 +140,7 @@ class TestCluster:
             async with added.client() as direct:
                 assert await direct.dbsize() == 20
 
-    async def test_half_a_migration(self) -> None:
+    async def test_a_half_migrated_slot_redirects_only_the_moved_keys(self) -> None:
         async with Cluster(primaries=2, replicas_per_primary=0) as cluster, cluster.client() as client:
             await client.mset({"{tag}a": 1, "{tag}b": 2})
             migration = await cluster.half_migrate("{tag}")
@@ -155,7 +155,7 @@ class TestCluster:
             await cluster.wait_ready()
             assert await client.mget("{tag}a", "{tag}b") == [b"1", b"2"]
 
-    async def test_another_migration_of_half_a_slot_loses_nothing(self) -> None:
+    async def test_migrating_a_half_migrated_slot_again_loses_no_key(self) -> None:
         async with Cluster(primaries=3, replicas_per_primary=0) as cluster, cluster.client() as client:
             await client.mset({"{tag}a": 1, "{tag}b": 2})
             begun = await cluster.half_migrate("{tag}")
@@ -167,7 +167,7 @@ class TestCluster:
             await cluster.half_migrate("{tag}", to=begun.source)
             assert cluster.node_for("{tag}") is begun.target
 
-    def test_changes_of_topology_without_a_loop(self) -> None:
+    def test_the_topology_can_be_changed_without_an_event_loop(self) -> None:
         with Cluster(primaries=2, node_timeout_ms=NODE_TIMEOUT_MS) as cluster, cluster.client() as client:
             client.set("key", "value")
             primary = cluster.node_for("key")
@@ -184,7 +184,7 @@ class TestCluster:
             assert primary.is_replica
             assert client.get("key") == b"value"
 
-    async def test_password(self) -> None:
+    async def test_slots_move_in_a_cluster_with_a_password(self) -> None:
         async with (
             Cluster(primaries=2, config={"requirepass": "secret"}) as cluster,
             cluster.client() as client,
@@ -196,7 +196,7 @@ class TestCluster:
             with pytest.raises(redis.AuthenticationError):
                 await cluster.nodes[0].client(password="wrong", retry=None).ping()
 
-    async def test_one_that_is_not_ready_says_why(self) -> None:
+    async def test_wait_ready_says_why_the_cluster_is_not_ready(self) -> None:
         async with Cluster() as cluster:
             lost = cluster.primaries[0]
             lost.kill()
@@ -209,7 +209,7 @@ class TestCluster:
             )
             assert f"{cluster.replicas[1].address} is not in sync with its primary" in str(told.value)
 
-    async def test_reset_empties_and_keeps_connections(self) -> None:
+    async def test_reset_empties_the_cluster_and_keeps_connections(self) -> None:
         async with Cluster() as cluster, cluster.client() as client:
             await client.mset_nonatomic({f"key:{number}": number for number in range(100)})
             await client.config_set("maxmemory", "100mb", target_nodes=RedisCluster.ALL_NODES)
@@ -243,18 +243,18 @@ class TestCluster:
             ({"ports": [7000]}, "6 ports are needed"),
         ],
     )
-    def test_options_are_checked(self, options: dict[str, Any], reason: str) -> None:
+    def test_invalid_cluster_options_are_refused(self, options: dict[str, Any], reason: str) -> None:
         with pytest.raises(ValueError, match=reason):
             Cluster(**options)
 
-    async def test_arguments_are_checked(self) -> None:
+    async def test_slot_numbers_out_of_range_are_refused(self) -> None:
         async with Cluster(primaries=1, replicas_per_primary=0) as cluster:
             with pytest.raises(ValueError, match="no slot 16384"):
                 cluster.node_for(16384)
             with pytest.raises(ValueError, match="no slot -1"):
                 await cluster.move_slots([-1], cluster.nodes[0])
 
-    def test_nothing_is_left_behind(self) -> None:
+    def test_a_stopped_cluster_leaves_no_thread_or_open_port(self) -> None:
         before = set(threading.enumerate())
         with warnings.catch_warnings():
             warnings.simplefilter("error")
