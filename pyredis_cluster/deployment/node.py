@@ -325,10 +325,11 @@ class LocalNode(ABC):
 
     @final
     def run(self, *words: str | bytes | int) -> Any:
-        """Run a command inside the server and return its reply as hiredis does, with bytes for strings.
+        """Run the command in `words` inside the server, such as `run("GET", "key")`, and return its reply.
 
-        This needs no connection, and does not follow redirections. Raises `hiredis.ReplyError` for an error
-        reply, and RuntimeError for a command that has to wait, or if the server is down.
+        The reply is as hiredis parses it, with bytes for strings. This needs no connection, and does not
+        follow redirections. Raises `hiredis.ReplyError` for an error reply, and RuntimeError for a command
+        that has to wait, or if the server is down.
         """
         with LocalClient(self.server) as client:
             return client.run(*words)

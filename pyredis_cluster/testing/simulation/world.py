@@ -219,7 +219,7 @@ class SimulatedWorld:
         return await SimulatedClient.connect(self.client_network(client), host.address, host.port)
 
     def run(self, main: Coroutine[Any, Any, _T]) -> _T:
-        """Run a coroutine to its end in virtual time. Return its result, or raise its error.
+        """Run the coroutine `main` to its end in virtual time. Return its result, or raise its error.
 
         Raises `DeadlockError` if it waits for something that never happens.
         """
@@ -231,7 +231,7 @@ class SimulatedWorld:
         return self.loop.time()
 
     def note(self, address: str, what: str) -> None:
-        """Add an event to `events`, and call each function in `observers` with it."""
+        """Add the event `what` of the host at `address` to `events`, and pass it to all `observers`."""
         time_s = self.loop.time()
         self.events.append((time_s, address, what))
         for observe in self.observers:
