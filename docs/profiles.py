@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 
 from docs.markup import MADE, table
 from pyredis_cluster.deployment.events.request_texts import command_text
-from pyredis_cluster.deployment.profiles.loading import built_in, load_profile
+from pyredis_cluster.deployment.profiles.loading import list_built_in_profiles, load_profile
 from pyredis_cluster.deployment.profiles.profile import FAILOVERS, SHAPES, Rule
 
 PAGE = "reference/profiles.md"
@@ -18,7 +18,7 @@ def profiles_page() -> str:
     text = (Path(__file__).parent / PAGE).read_text("utf-8").partition(MADE)[0]
     rows: list[tuple[str, ...]] = []
     shown: dict[str, tuple[Rule, ...]] = {}
-    for name in built_in():
+    for name in list_built_in_profiles():
         rules = shown[name] = load_profile(name).rules
         base = next((other for other, its in shown.items() if other != name and rules[: len(its)] == its), "")
         cells = [(f"the rules of `{base}`, with these changes", "")] if base else []

@@ -362,7 +362,9 @@ MOVED: dict[str, str] = {
     "server.primary_stream": "server.replication.primary_stream",
     "server.programs": "server.sentinel.programs",
     "server.rdb_file": "server.storage.rdb_file",
-    "server.readiness": "deployment.readiness deployment.cluster.founding deployment.node",
+    "server.readiness": (
+        "deployment.readiness deployment.cluster.founding deployment.node hasten=announce_offset"
+    ),
     "server.replica_output": "server.replication.replica_output",
     "server.replica_watch": "server.replication.replica_watch",
     "server.replicas": "server.replication.replicas",
@@ -381,7 +383,9 @@ MOVED: dict[str, str] = {
     "server.groups.initial_config": "deployment.cluster.founding",
     "server.groups.kept_connection": "deployment.control.kept_connection",
     "server.groups.local_cluster": "deployment.shapes.clustered",
-    "server.groups.readiness": "deployment.readiness deployment.cluster.founding deployment.node",
+    "server.groups.readiness": (
+        "deployment.readiness deployment.cluster.founding deployment.node hasten=announce_offset"
+    ),
     "server.groups.restart": "deployment.node",
     "server.groups.server_group": "deployment.partitions deployment.node",
     "server.groups.work": "deployment.control.requests",
@@ -443,7 +447,7 @@ MOVED: dict[str, str] = {
     "testing.sentinel_group": "testing.servers.sentinel_group",
     "testing.server": "testing.servers.server",
     "testing.slot_migration": "testing.servers.slot_migration deployment.cluster.slot_migration",
-    "testing.snapshot": "deployment.data.snapshot",
+    "testing.snapshot": "deployment.data.snapshot take=take_snapshot put_back=restore_snapshot",
     "testing.surveying": "deployment.surveying",
     "testing.tool_options": "testing.finding.options",
 }

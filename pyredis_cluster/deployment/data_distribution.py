@@ -1,4 +1,4 @@
-"""Spreads the initial data over the shards of a deployment whose nodes have just started."""
+"""Distributes the initial data over the shards of a deployment whose nodes have just started."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
 from pyredis_cluster.deployment.node import (
     LocalNode,
-    data_keeper_of,
     delete_snapshot,
-    driver_of,
+    get_cluster_driver,
+    get_data_keeper,
     set_data_keeper,
 )
 from pyredis_cluster.deployment.readiness import Shard
@@ -53,10 +53,13 @@ async def read_initial_data(
 
 
 class DataDistributor:
-    """`show_progress` often gets a text that says how far the first `load` is.
+    """Splits the initial data by slot, and loads each part into its shard.
 
-    Unless the nodes `may_be_reset`, they do not follow their changes, which would take ever more memory.
-    The first load `keeps_expiry_times`, or else moves them as a reset does, so that the TTLs stay the same.
+    `show_progress` is called with progress messages during the first `load`.
+
+    If `may_be_reset` is false, the nodes do not track their changes, which would take more and more memory.
+    If `keeps_expiry_times` is true, the first load keeps the absolute expiry times; otherwise it keeps the
+    TTLs, as a reset does.
     """
 
     def __init__(
@@ -77,7 +80,7 @@ class DataDistributor:
         self._written_count = 0
 
     async def load(self, shards: Sequence[Shard], catch_up: CatchUp) -> None:
-        """Give empty nodes the initial data. Raises InitialDataError."""
+        """Load the initial data into empty nodes. Raises InitialDataError."""
         if self._is_first:
             self._parts = await self._split(shards)
         try:
@@ -90,6 +93,7 @@ class DataDistributor:
         self._is_first = False
 
     async def _split(self, shards: Sequence[Shard]) -> dict[int, InitialData]:
+        """Return each shard's part of the data, by the port of its primary."""
         if not shards:
             raise InitialDataError(
                 "Cannot load the initial data into a replica, which gets the data of its primary."
@@ -98,49 +102,50 @@ class DataDistributor:
             return {shards[0].primary.port: self._data}
         owners = [0] * SLOT_COUNT
         for shard in shards:
-            for slot in await shard.primary.call(_slots_of):
+            for slot in await shard.primary.call(_list_own_slots):
                 owners[slot] = shard.primary.port
         return self._data.split(owners)
 
     async def _load_shard(self, shard: Shard, catch_up: CatchUp) -> None:
-        if all([await node.call(_can_take_over) for node in shard.nodes]):
-            await self._take_over(shard, catch_up)
+        if all([await node.call(_can_adopt_previous_data) for node in shard.nodes]):
+            await self._reuse_previous_data(shard, catch_up)
         else:
-            await self._fill(shard, catch_up)
+            await self._fill_shard(shard, catch_up)
         for node in shard.nodes:
-            await node.call(_finish, self.may_be_reset)
+            await node.call(_finish_loading, self.may_be_reset)
 
-    async def _fill(self, shard: Shard, catch_up: CatchUp) -> None:
+    async def _fill_shard(self, shard: Shard, catch_up: CatchUp) -> None:
+        """Write a shard's data to its primary in batches, and let the replicas catch up after each batch."""
         part = self._parts[shard.primary.port]
         nodes = shard.nodes if self.may_be_reset else [shard.primary]
         for node in nodes:
-            await node.call(_assign, part, self._is_first and self._keeps_expiry_times)
+            await node.call(_create_keeper, part, self._is_first and self._keeps_expiry_times)
         await shard.primary.call(_begin_filling)
-        while count := await shard.primary.call(_fill):
+        while count := await shard.primary.call(_write_next_batch):
             await catch_up()  # A replica that falls far behind would be disconnected.
             await asyncio.tasks.sleep(0)
-            self._count_written(count)
+            self._report_progress(count)
         await catch_up()
         for node in nodes:
             await node.call(_finish_filling)
 
-    def _count_written(self, count: int) -> None:
+    def _report_progress(self, count: int) -> None:
         if self._is_first:
             self._written_count += count
             self._show_progress(f"loading keys ({100 * self._written_count // len(self._data.keys)} %)")
 
-    async def _take_over(self, shard: Shard, catch_up: CatchUp) -> None:
-        """After a reset has restarted the nodes, repair their earlier data instead of writing it all."""
+    async def _reuse_previous_data(self, shard: Shard, catch_up: CatchUp) -> None:
+        """Reuse the data that restarted nodes had before, and rewrite only the keys that have changed."""
         for node in shard.nodes:
-            await node.call(_take_over)
+            await node.call(_adopt_previous_data)
         await self.gather_changes(shard)
-        await shard.primary.call(_restore)
+        await shard.primary.call(_restore_initial_data)
         await catch_up()
         for node in shard.replicas:
-            await node.call(_restore)
+            await node.call(_restore_initial_data)
 
     async def gather_changes(self, shard: Shard) -> None:
-        """Before a primary returns to the initial data, tell it which keys have changed on its replicas."""
+        """Tell a shard's primary which keys have changed on its replicas, so that it restores those, too."""
         for node in shard.replicas:
             await shard.primary.call(_add_changes, await node.call(_take_changes))
 
@@ -149,7 +154,7 @@ async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
     """Raise InitialDataError for a compaction rule between two slots, which a cluster would ignore."""
     links: set[tuple[bytes, bytes]] = set()
     for shard in shards:
-        links |= await shard.primary.call(_links_between_slots)
+        links |= await shard.primary.call(_find_links_between_slots)
     for key, other in sorted(links):
         if (other, key) in links:
             names = " and ".join(repr(each.decode(errors="backslashreplace")) for each in (key, other))
@@ -160,7 +165,8 @@ async def _require_links_within_slots(shards: Sequence[Shard]) -> None:
             )
 
 
-def _links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
+def _find_links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
+    """Return the pairs of keys in different slots that a compaction rule links."""
     if node.server.cluster is None:
         return set()
     return {
@@ -172,70 +178,72 @@ def _links_between_slots(node: LocalNode) -> set[tuple[bytes, bytes]]:
     }
 
 
-def keep_present_data(node: LocalNode) -> None:
-    """Make the data that a single server has loaded from its own files its initial data."""
-    _assign(node, InitialData.of(node.server), keeps_expiry_times=True)
+def use_current_data_as_initial(node: LocalNode) -> None:
+    """Make the data that a single server has loaded from its own files the target of later resets."""
+    _create_keeper(node, InitialData.copy_from(node.server), keeps_expiry_times=True)
     _finish_filling(node)
-    _data_of(node).remove_traces(node.server)
+    _get_keeper(node).remove_traces(node.server)
 
 
-def _data_of(node: LocalNode) -> DataKeeper:
-    data = data_keeper_of(node)
+def _get_keeper(node: LocalNode) -> DataKeeper:
+    data = get_data_keeper(node)
     assert data is not None
     return data
 
 
-def _slots_of(node: LocalNode) -> list[int]:
-    state = driver_of(node).core.state
+def _list_own_slots(node: LocalNode) -> list[int]:
+    state = get_cluster_driver(node).core.state
     return [slot for slot, owner in enumerate(state.slots) if owner is state.myself]
 
 
-def _assign(node: LocalNode, part: InitialData, keeps_expiry_times: bool) -> None:
+def _create_keeper(node: LocalNode, part: InitialData, keeps_expiry_times: bool) -> None:
+    """Give a node the `DataKeeper` for its shard's part of the data."""
     node.server.state.update_time()
     now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
     set_data_keeper(node, DataKeeper(part, now_ms, node.server.state.keyspace.limits))
 
 
 def _begin_filling(node: LocalNode) -> None:
-    _data_of(node).begin_filling(node.server)
+    _get_keeper(node).begin_filling(node.server)
 
 
-def _fill(node: LocalNode) -> int:
-    return _data_of(node).fill(node.server)
+def _write_next_batch(node: LocalNode) -> int:
+    return _get_keeper(node).fill(node.server)
 
 
 def _finish_filling(node: LocalNode) -> None:
-    _data_of(node).finish_filling(node.server)
+    _get_keeper(node).finish_filling(node.server)
 
 
-def _can_take_over(node: LocalNode) -> bool:
+def _can_adopt_previous_data(node: LocalNode) -> bool:
     if node.server.config.flag("appendonly"):  # A new AOF needs all keys.
         return False
-    data = data_keeper_of(node)
-    return data is not None and data.is_following
+    data = get_data_keeper(node)
+    return data is not None and data.is_tracking
 
 
-def _take_over(node: LocalNode) -> None:
-    _data_of(node).take_over(node.server)
+def _adopt_previous_data(node: LocalNode) -> None:
+    _get_keeper(node).adopt_previous_data(node.server)
     delete_snapshot(node)  # With the empty file of its first sync, a restarted replica would lack the keys.
 
 
 def _take_changes(node: LocalNode) -> set[Location]:
-    return _data_of(node).take_changes()
+    return _get_keeper(node).take_changes()
 
 
 def _add_changes(node: LocalNode, locations: set[Location]) -> None:
-    _data_of(node).also_changed |= locations
+    _get_keeper(node).also_changed |= locations
 
 
-def _restore(node: LocalNode) -> None:
-    _data_of(node).restore(node.server)
+def _restore_initial_data(node: LocalNode) -> None:
+    _get_keeper(node).restore(node.server)
 
 
-def _finish(node: LocalNode, may_be_reset: bool) -> None:
+def _finish_loading(node: LocalNode, may_be_reset: bool) -> None:
+    """Reset a node's statistics after loading, and drop its `DataKeeper` if no reset can follow."""
     forget_history(node.server.state)
     if may_be_reset:
-        _data_of(node).remove_traces(node.server)
+        _get_keeper(node).remove_traces(node.server)
         node.server.persistence.changes_are_saved()
     else:
         set_data_keeper(node, None)

@@ -21,8 +21,8 @@ OldConnections = Literal["keep", "close"]
 _CHECK_S: Final = 0.1
 
 
-def old_connections_of(option: bool | str) -> OldConnections | None:
-    """Read the option `endpoint` of a test's servers; None if there is no endpoint. Raises ValueError."""
+def parse_endpoint_option(option: bool | str) -> OldConnections | None:
+    """Convert the option `endpoint` to `keep` or `close`, or to None for no endpoint. Raises ValueError."""
     if option is True or option == "keep":
         return "keep"
     if option == "close":
@@ -33,7 +33,10 @@ def old_connections_of(option: bool | str) -> OldConnections | None:
 
 
 class Endpoint(Generic[MemberT]):
-    """The endpoint on `port`. Without sentinels, a primary is replaced after `down_after_s` of silence."""
+    """A port that moves to whichever node is the primary.
+
+    Without sentinels, a primary is replaced after it has been silent for `down_after_s` seconds.
+    """
 
     def __init__(
         self, node_host: NodeHost[MemberT], port: int, old_connections: OldConnections, down_after_s: float
@@ -44,7 +47,7 @@ class Endpoint(Generic[MemberT]):
         self.down_after_s = down_after_s
         self.holder: MemberT | None = None
         """The node that had the endpoint last. It may be down."""
-        self._is_moving = asyncio.Lock()
+        self._move_lock = asyncio.Lock()
         self._following: asyncio.Task[None] | None = None
 
     @property
@@ -53,29 +56,30 @@ class Endpoint(Generic[MemberT]):
         return movable.for_servers if movable is not None else asyncio.get_running_loop()
 
     def now_s(self) -> float:
-        """The time of the servers."""
+        """Return the time of the servers' clock, in seconds."""
         return self._loop.time()
 
     async def move(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
         """Give the endpoint to the running node that `choose` returns, if any. Raises StartError."""
-        async with self._is_moving:
+        async with self._move_lock:
             with contextlib.suppress(StateError):  # The process of a node has just ended.
                 if (new := await choose()) is not None:
-                    await self._give_to(new)
+                    await self._move_to(new)
 
-    async def _give_to(self, new: MemberT) -> None:
+    async def _move_to(self, new: MemberT) -> None:
+        """Close the endpoint on its current holder, and open it on `new`."""
         old = self.holder
         if old is not None and old is not new:
             if old.is_up or self._node_host.is_local:
-                await old.call(_give_up, self.old_connections)
+                await old.call(_close_endpoint, self.old_connections)
             self._node_host.timeline.add(f"{new.host}:{new.port}", "endpoint_moved", port=self.port)
         self.holder = new
-        await new.call(_take, self.port)
+        await new.call(_open_endpoint, self.port)
 
     def follow(self, choose: Callable[[], Awaitable[MemberT | None]]) -> None:
         """Call `move` ten times a second of the servers' time, until `stop_following`."""
 
-        async def follow() -> None:
+        async def move_repeatedly() -> None:
             while True:
                 is_due = asyncio.Event()
                 timer = self._loop.call_later(_CHECK_S, is_due.set)
@@ -86,25 +90,28 @@ class Endpoint(Generic[MemberT]):
                 with contextlib.suppress(StartError):  # The port is taken, as the node's log says.
                     await self.move(choose)
 
-        self._following = asyncio.ensure_future(follow())
+        self._following = asyncio.ensure_future(move_repeatedly())
 
     def stop_following(self) -> None:
-        """Leave the endpoint where it is."""
+        """Stop the task that `follow` has started. The endpoint stays on its current node."""
         if self._following is not None:
             self._following.cancel()
             self._following = None
 
 
-def _take(node: LocalNode, port: int) -> None:
+def _open_endpoint(node: LocalNode, port: int) -> None:
     node.endpoint_port = port
     node.server.listeners.set_endpoint(port)
 
 
-def _give_up(node: LocalNode, old_connections: OldConnections) -> None:
+def _close_endpoint(node: LocalNode, old_connections: OldConnections) -> None:
+    """Stop listening on the endpoint's port, and close its connections if `old_connections` says so."""
     port, node.endpoint_port = node.endpoint_port, 0
     if not node.is_up:
         return
     node.server.listeners.set_endpoint(0)
-    for session in list(node.server.state.sessions.values()) if old_connections == "close" else ():
+    if old_connections == "keep":
+        return
+    for session in list(node.server.state.sessions.values()):
         if session.local_address.endswith(f":{port}") and not (session.waits_in_fault or session.is_closing):
             session.close(after_flush=False)

@@ -24,7 +24,7 @@ _ASSIGNMENT: Final = re.compile(r"([^=\s]+)\s*=\s*(.*)", re.DOTALL)
 
 @dataclass(frozen=True, slots=True)
 class Endpoints:
-    """How clients reach a group of servers. `nodes` has the host and port of each, a primary first.
+    """The addresses and credentials of a group of servers. `nodes` has each host and port, a primary first.
 
     `endpoint` is the address that follows the primary, if there is one.
     """
@@ -39,17 +39,17 @@ class Endpoints:
     sentinel_password: str = ""
 
     def fields(self) -> dict[str, str]:
-        """The value for each name in `FIELDS`; empty if these servers have no such thing."""
+        """Return the value for each name in `FIELDS`. A field that does not apply is empty."""
         host, port = self.endpoint or self.nodes[0]
         files = self.certificates
         return {
             "url": url_of(host, port, self.username, self.password, tls=files is not None),
             "host": host,
             "port": str(port),
-            "nodes": ",".join([_address(*each) for each in self.nodes]),
+            "nodes": ",".join([_format_address(*each) for each in self.nodes]),
             "username": self.username,
             "password": self.password,
-            "sentinels": ",".join([_address(*each) for each in self.sentinels]),
+            "sentinels": ",".join([_format_address(*each) for each in self.sentinels]),
             "master_name": self.master_name,
             "sentinel_password": self.sentinel_password,
             "tls_ca": files.ca if files else "",
@@ -58,22 +58,23 @@ class Endpoints:
         }
 
     def variables(self, templates: Mapping[str, str]) -> dict[str, str]:
-        """The value of each variable: its template, with the fields filled in."""
+        """Fill in the fields of each template, and return the values by variable name."""
         fields = self.fields()
         return {name: _FIELD.sub(lambda found: fields[found[1]], text) for name, text in templates.items()}
 
     def environment(self, inherited: Mapping[str, str], templates: Mapping[str, str]) -> dict[str, str]:
-        """A copy of `inherited` with the standard variables and those of `templates`.
+        """Return a copy of `inherited` with the standard variables and those of `templates`.
 
         Standard variables without a value are removed, because an inherited one belongs to other servers.
         """
         standard = self.variables({variable: f"{{{name}}}" for variable, name in _STANDARD.items()})
         kept = {name: value for name, value in inherited.items() if name not in standard}
-        return kept | {name: value for name, value in standard.items() if value} | self.variables(templates)
+        with_values = {name: value for name, value in standard.items() if value}
+        return kept | with_values | self.variables(templates)
 
 
 def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
-    """The template of each variable, from texts such as `CACHE={url}/1`.
+    """Parse assignments such as `CACHE={url}/1`, and return the template of each variable.
 
     A name alone stands for the URL, or for its own field if it is a standard variable, such as `REDIS_PORT`.
 
@@ -81,9 +82,11 @@ def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
     """
     templates = {}
     for text in assignments:
-        found = _ASSIGNMENT.fullmatch(
-            f"{text}={{{_STANDARD.get(text, 'url')}}}" if text.isidentifier() else text
-        )
+        assignment = text
+        if text.isidentifier():
+            field = _STANDARD.get(text, "url")
+            assignment = f"{text}={{{field}}}"
+        found = _ASSIGNMENT.fullmatch(assignment)
         if found is None:
             raise ValueError(f"{text!r} is not NAME=TEMPLATE, such as CACHE={{url}}")
         for name in _FIELD.findall(found[2]):
@@ -94,11 +97,11 @@ def parse_templates(assignments: Iterable[str]) -> dict[str, str]:
 
 
 def url_of(host: str, port: int, user: str = "", password: str = "", *, tls: bool = False) -> str:
-    """The URL of a server, such as `redis://user:password@host:port`."""
+    """Build the URL of a server, such as `redis://user:password@host:port`."""
     user, password = [quote(word, safe="", errors="surrogateescape") for word in (user, password)]
     sign_in = f"{user}:{password}@" if user or password else ""
-    return f"{'rediss' if tls else 'redis'}://{sign_in}{_address(host, port)}"
+    return f"{'rediss' if tls else 'redis'}://{sign_in}{_format_address(host, port)}"
 
 
-def _address(host: str, port: int) -> str:
+def _format_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

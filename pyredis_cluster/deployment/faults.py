@@ -90,7 +90,7 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.ERROR, message, **requests)
+        return self._begin_reply_fault(Action.ERROR, message, **requests)
 
     def moved(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with MOVED to `address` (`host:port`), whoever owns the slot.
@@ -98,7 +98,7 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.MOVED, address, **requests)
+        return self._begin_reply_fault(Action.MOVED, address, **requests)
 
     def ask(self, address: str, **requests: Unpack[Requests]) -> int:
         """Make the server reply to requests with ASK to `address` (`host:port`), whoever owns the slot.
@@ -106,7 +106,7 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.ASK, address, **requests)
+        return self._begin_reply_fault(Action.ASK, address, **requests)
 
     def cut(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, send half of the reply, and close the connection.
@@ -114,7 +114,7 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.CUT, **requests)
+        return self._begin_reply_fault(Action.CUT, **requests)
 
     def silence(self, **requests: Unpack[Requests]) -> int:
         """Make the server run a request, but send neither this reply nor any later one on the connection.
@@ -122,7 +122,7 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.SILENCE, **requests)
+        return self._begin_reply_fault(Action.SILENCE, **requests)
 
     def close(self, **requests: Unpack[Requests]) -> int:
         """Make the server close the connection when a request arrives, without running the request.
@@ -130,29 +130,30 @@ class NodeFaults:
         `commands`, `key`, `slots`, `after`, `times` and `probability` choose the requests (see `Requests`).
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        return self._reply(Action.CLOSE, **requests)
+        return self._begin_reply_fault(Action.CLOSE, **requests)
 
-    def _reply(self, action: Action, argument: str = "", **requests: Unpack[Requests]) -> int:
+    def _begin_reply_fault(self, action: Action, argument: str = "", **requests: Unpack[Requests]) -> int:
+        """Validate the options, start a fault that changes replies, and return its number."""
         unknown = requests.keys() - Requests.__annotations__.keys()
         if unknown:
             raise TypeError(
                 f"a fault has no option {', '.join(unknown)}; choose from"
                 f" {', '.join(Requests.__annotations__)}"
             )
-        names = _words(requests.get("commands", ()))
+        names = _to_lowercase_set(requests.get("commands", ()))
         _check_commands(names, self._server.state.table)
         key, times, probability = requests.get("key"), requests.get("times"), requests.get("probability", 1.0)
         _check_times(times)
         _check_probability(probability)
         if action in (Action.MOVED, Action.ASK):
-            _address(argument)
+            _parse_address(argument)
         pattern = key.encode() if isinstance(key, str) else key
         slots = requests.get("slots", ALL_SLOTS)
         after = requests.get("after", 0)
         if after < 0:
             raise ValueError(f"after {after}: must be at least 0")
-        made = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
-        return self._begin(made)
+        fault = ReplyFault(action, argument.encode(), names, pattern, slots, times, probability, after)
+        return self._begin_fault(fault)
 
     def wire(self, *, wires: str | Iterable[str] = (), **trouble: Unpack[Trouble]) -> int:
         """Delay, slow down, block or close connections.
@@ -170,17 +171,17 @@ class NodeFaults:
 
         Returns the number of the fault. Raises ValueError for impossible values.
         """
-        names = _words(wires)
+        names = _to_lowercase_set(wires)
         _check_wires(names)
         _check_probability(trouble.get("drop_probability", 1.0))
         for name in ("latency_ms", "jitter_ms", "bytes_per_s", "held_bytes"):
             if trouble.get(name, 0) < 0:  # type: ignore[operator]
                 raise ValueError(f"{name} {trouble.get(name)}: it cannot be negative")
         peer = trouble.pop("peer", None)
-        address = _address(peer) if isinstance(peer, str) else peer
+        address = _parse_address(peer) if isinstance(peer, str) else peer
         # The remaining options have the same names as the fields of `WireTrouble`.
         fields: dict[str, Any] = {**trouble}
-        return self._begin(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
+        return self._begin_fault(self._faults.wire_fault(WireTrouble(wires=names, peer=address, **fields)))
 
     def black_hole(self, seconds: float = math.inf, *, client_id: int | None = None) -> int:
         """Lose all packets of the server and its ports, or only those of the client with that CLIENT ID.
@@ -240,11 +241,11 @@ class NodeFaults:
         cluster = self._server.state.cluster
         if cluster is None:
             raise StateError("this server is not a cluster node")
-        owners = tuple((run, _address(address)) for run, address in (slots or {}).items())
-        told = FalseTopology(stale, owners, tuple(map(_address, without)), no_hosts)
-        if told == FalseTopology():
+        owners = tuple((run, _parse_address(address)) for run, address in (slots or {}).items())
+        topology = FalseTopology(stale, owners, tuple(map(_parse_address, without)), no_hosts)
+        if topology == FalseTopology():
             raise ValueError("pass at least one of stale, slots, without and no_hosts")
-        return self._begin(TopologyFault(cluster, told, times, probability))
+        return self._begin_fault(TopologyFault(cluster, topology, times, probability))
 
     def notify(self, name: str, *arguments: str | int) -> int:
         """Send a maintenance notification, such as `notify("MOVING", 15)`, and do nothing else.
@@ -291,13 +292,13 @@ class NodeFaults:
         """
         self._call(self._faults.heal_all if number is None else lambda: self._faults.heal(number))
 
-    def _begin(self, fault: Fault) -> int:
+    def _begin_fault(self, fault: Fault) -> int:
         number: int = self._call(lambda: self._faults.begin(fault))
         return number
 
 
-def _words(words: str | Iterable[str]) -> frozenset[str]:
-    """One or several words as a set, in lower case."""
+def _to_lowercase_set(words: str | Iterable[str]) -> frozenset[str]:
+    """Convert one name or several names to a set of lowercase names."""
     return frozenset(word.lower() for word in ((words,) if isinstance(words, str) else words))
 
 
@@ -324,7 +325,7 @@ def _check_probability(probability: float) -> None:
         raise ValueError(f"probability {probability}: must be above 0 and at most 1")
 
 
-def _address(text: str) -> Address:
+def _parse_address(text: str) -> Address:
     host, _, port = text.rpartition(":")
     if not port.isdecimal():
         raise ValueError(f"{text!r} is not a host:port address")

@@ -51,7 +51,7 @@ class LocalClient(NoConnection):
         self._server.state.flush_outboxes()
 
     def _receive(self) -> Any:
-        """The next reply; False if there is none."""
+        """Return the next reply, or False if there is none."""
         self._reader.feed(b"".join(self._session.out))
         self._session.out.clear()
         return self._reader.gets()

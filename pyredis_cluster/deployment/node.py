@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, TypeVarTuple, final, o
 
 from pyredis_cluster.deployment.data.clearing import clear, delete_data, was_used
 from pyredis_cluster.deployment.data.lasting import LastingState
-from pyredis_cluster.deployment.data.snapshot import Data, put_back, take
+from pyredis_cluster.deployment.data.snapshot import Data, restore_snapshot, take_snapshot
 from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import LocalClient
@@ -35,10 +35,10 @@ _QUIET_TURNS = 3
 
 
 class Member(Protocol):
-    """A node of a deployment, wherever it runs: a `LocalNode`, or the stand-in for one in another process.
+    """A node of a deployment: a `LocalNode`, or a `ProcessNode` that stands for a node in another process.
 
-    So the life cycle touches a node only by passing a function to `call`. For another process, the function
-    must have a name in its module or in `LocalNode`, and `pickle` must take its arguments and result.
+    The life cycle accesses a node only by passing a function to `call`. For another process, the function
+    must be importable by name, and its arguments and result must be picklable.
     """
 
     host: str
@@ -55,14 +55,15 @@ class Member(Protocol):
     @overload
     async def call(self, function: Callable[[LocalNode, *_Args], _T], *arguments: *_Args) -> _T: ...
 
-    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
-        """Like `call` for a function that changes nothing. None if the node is down, or cannot be asked."""
+    async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
+        """Call a read-only function on the node. Return None if the node is down or does not answer."""
 
 
 class LocalNode(ABC):
-    """A node in this process. A subclass says how its server is made, and where its files are.
+    """A node in this process. Subclasses define how its server is created, and where its files are.
 
-    With a `profile`, the server refuses what that service refuses. The subclass gives it its settings.
+    With a `profile`, the server refuses the requests that the hosted service refuses. The subclass applies
+    the profile's settings.
     """
 
     def __init__(self, host: str, port: int, profile: Profile | None = None) -> None:
@@ -76,11 +77,10 @@ class LocalNode(ABC):
         self._server: Server | None = None
         self._latest: Server | None = None
         """The server, also after `kill` and `stop`."""
-        self._cleared: Server | None = None
+        self._last_cleared_server: Server | None = None
         self._lasting_state: LastingState | None = None
         self._is_prepared = False
-        self._is_expected = True
-        """Whether the node is about to start."""
+        self._is_about_to_start = True
         self._settings: Mapping[str, object] = {}
         """The directives to which `clear` returns."""
         self._timeline: Timeline | None = None
@@ -98,30 +98,30 @@ class LocalNode(ABC):
         """Delete the RDB file of the running server, or all files of the one that has ended."""
 
     def _remember_snapshot(self) -> None:  # noqa: B027
-        """Note the RDB file that a new replica has from its first full sync."""
+        """Remember the RDB file from a new replica's first full sync, so that a reset can restore it."""
 
     def _rewind_snapshot(self) -> None:
-        """Undo the saves of the running server."""
+        """Return the RDB file to its state at the start, undoing any SAVE or BGSAVE."""
         self._delete_files(only_snapshot=True)
 
     def _rewind_random(self) -> None:  # noqa: B027
-        """If the node has a seed, let its random numbers begin again."""
+        """Restart the node's random numbers, if it has a random seed."""
 
     def _require_own_files(self) -> None:  # noqa: B027
-        """Raise RuntimeError if the files are not ours to delete."""
+        """Raise RuntimeError if the node's files belong to the user, and so must not be deleted."""
 
     def _started(self) -> None:  # noqa: B027
-        """Called when the server accepts clients."""
+        """Run a subclass's steps after the server has begun to accept clients."""
 
     def _explain_start(self) -> str:
-        """The text of a StartError."""
+        """Return the message for the StartError of a failed start, or an empty text."""
         return ""
 
     def _before_kill(self) -> None:  # noqa: B027
-        """Called before a running server is killed."""
+        """Run a subclass's steps before a running server is killed."""
 
     def _hurry(self, on: bool) -> None:  # noqa: B027
-        """Look at the other nodes more often than Redis does, or as often again."""
+        """Make a sentinel poll the other nodes more often than Redis does, or return to the normal rate."""
 
     @overload
     async def call(
@@ -134,7 +134,7 @@ class LocalNode(ABC):
         result = function(self, *arguments)
         return await result if inspect.iscoroutine(result) else result
 
-    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
+    async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
         """Return `function(self)`, or None if the node is down."""
         return function(self) if self.is_up else None
 
@@ -197,7 +197,7 @@ class LocalNode(ABC):
         if self.is_up:
             raise StateError(f"the server on {self.address} is running")
         server = self._server = self._latest = self._new_server()
-        self._stay_down()
+        self._cancel_restart()
         self._is_prepared = True
         server.handover = self._handover
         server.listeners.endpoint_port = self.endpoint_port
@@ -205,7 +205,7 @@ class LocalNode(ABC):
             from pyredis_cluster.deployment.profiles.service import ProfiledService
 
             server.state.set_service(ProfiledService(self._profile, self.port))
-            server.state.service_release = self._profile.release_instead_of(server.config.version)
+            server.state.service_release = self._profile.choose_reported_release(server.config.version)
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._note("stopped"))
@@ -239,10 +239,12 @@ class LocalNode(ABC):
             with contextlib.suppress(StartError):
                 await self.start()
 
-        self._restarting, self._is_expected = asyncio.ensure_future(start()), True
+        self._restarting = asyncio.ensure_future(start())
+        self._is_about_to_start = True
 
-    def _stay_down(self) -> None:
-        self._is_expected = False
+    def _cancel_restart(self) -> None:
+        """Cancel a start that DEBUG RESTART has scheduled, and mark the node as not about to start."""
+        self._is_about_to_start = False
         if self._restarting is not None:
             self._restarting.cancel()
             self._restarting = None
@@ -250,7 +252,7 @@ class LocalNode(ABC):
     @final
     def kill(self) -> None:
         """End the server at once, as `kill -9` does: it saves nothing and tells no other node."""
-        self._stay_down()
+        self._cancel_restart()
         if self.is_up:
             self._before_kill()
             self.server.stopping.kill()
@@ -263,7 +265,7 @@ class LocalNode(ABC):
 
         It saves its data if it has save points. `save` overrides that: True saves, False does not.
         """
-        self._stay_down()
+        self._cancel_restart()
         if self.is_up:
             self.server.shutdown(save=save, now=True, force=True)
         self._server = None
@@ -281,17 +283,20 @@ class LocalNode(ABC):
         self.kill()
         self._delete_files(only_snapshot=False)
         self._handover = None
-        self._is_expected = True
+        self._is_about_to_start = True
 
     @property
     def has_ended(self) -> bool:
         """Whether the server is down, and is not about to start."""
-        return not (self.is_up or self._is_expected)
+        return not (self.is_up or self._is_about_to_start)
 
     async def wait_until_ended(self) -> int:
         """Wait until `has_ended`. Returns the exit code of the server."""
         while not self.has_ended:
-            await (self.server.stopped.wait() if self.is_up else real_time.sleep(_POLL_S))
+            if self.is_up:
+                await self.server.stopped.wait()
+            else:
+                await real_time.sleep(_POLL_S)
         return self._latest.stopping.exit_code if self._latest is not None else 0
 
     @final
@@ -301,7 +306,10 @@ class LocalNode(ABC):
         Raises RuntimeError if the server is down.
         """
         self.server.freeze(seconds * 1000)
-        self._note("paused", **{} if math.isinf(seconds) else {"seconds": seconds})
+        if math.isinf(seconds):
+            self._note("paused")
+        else:
+            self._note("paused", seconds=seconds)
 
     @final
     def resume(self) -> None:
@@ -320,7 +328,7 @@ class LocalNode(ABC):
 
     @final
     def hurry(self, on: bool) -> None:
-        """Let a sentinel of a test notice changes sooner while the test waits for them."""
+        """Turn faster polling of a sentinel on or off, so that a waiting test sees changes sooner."""
         self._hurry(on)
 
     @final
@@ -340,7 +348,7 @@ class LocalNode(ABC):
 
         Raises RuntimeError if the server is down.
         """
-        return take(self.server)
+        return take_snapshot(self.server)
 
     @final
     def restore(self, snapshot: Data) -> None:
@@ -350,7 +358,7 @@ class LocalNode(ABC):
         too. Raises RuntimeError if the server is a replica, is down, or has fewer databases than the snapshot
         needs.
         """
-        put_back(self.server, snapshot)
+        restore_snapshot(self.server, snapshot)
 
     @final
     def clear(self) -> None:
@@ -367,22 +375,23 @@ class LocalNode(ABC):
         self._rewind_random()
         if self._lasting_state is None or self._lasting_state.has_saved(self.server):
             self._rewind_snapshot()
-        self._cleared = self.server
+        self._last_cleared_server = self.server
 
 
-def data_keeper_of(node: LocalNode) -> DataKeeper | None:
-    """The data to which a reset returns the node; None if it empties the node."""
+def get_data_keeper(node: LocalNode) -> DataKeeper | None:
+    """Return the object that restores the node's initial data, or None if a reset empties the node."""
     return node._data_keeper
 
 
 def set_data_keeper(node: LocalNode, data: DataKeeper | None) -> None:
-    """Change what `data_keeper_of` returns."""
+    """Set the object that restores the node's initial data."""
     node._data_keeper = data
 
 
 def clear_to_initial_data(node: LocalNode) -> None:
-    """Like `LocalNode.clear`, but a node that has initial data gets that back."""
-    node._clear(delete_data if node._data_keeper is None else node._data_keeper.restore)
+    """Clear a node as `LocalNode.clear` does, but restore its initial data if it has any."""
+    keeper = node._data_keeper
+    node._clear(delete_data if keeper is None else keeper.restore)
 
 
 def delete_snapshot(node: LocalNode) -> None:
@@ -390,15 +399,15 @@ def delete_snapshot(node: LocalNode) -> None:
     node._delete_files(only_snapshot=True)
 
 
-def mark_as_new(node: LocalNode) -> None:
-    """Remember the state of a running node as the one to which a reset returns."""
+def remember_initial_state(node: LocalNode) -> None:
+    """Record the current state of a running node as the state to which a reset returns."""
     node._lasting_state = LastingState(node.server)
     node._remember_snapshot()
     node._rewind_random()
 
 
 def kill_keeping_data(node: LocalNode) -> None:
-    """Kill a running node. Its next start gets the present data instead of that in its RDB file. O(1)."""
+    """Kill a running node, and keep its data in memory for its next start, instead of the RDB file. O(1)."""
     from pyredis_cluster.server.storage.handover import Handover
 
     if not node.server.config.is_sentinel:
@@ -422,19 +431,19 @@ async def prepare_clearing(node: LocalNode) -> bool:
         node._require_own_files()
     except StateError:
         return True
-    return node._lasting_state is not None and node._lasting_state.is_that_of(server)
+    return node._lasting_state is not None and node._lasting_state.matches(server)
 
 
 def needs_clearing(node: LocalNode) -> bool:
-    """Whether a running node has been started or used since its last `clear`."""
-    if node._cleared is not node.server or was_used(node.server, node._settings):
+    """Return whether a running node has been started or used since its last `clear`."""
+    if node._last_cleared_server is not node.server or was_used(node.server, node._settings):
         return True
     if node._data_keeper is not None:
         return not node._data_keeper.is_intact(node.server)
     return node.server.state.keyspace.key_count() > 0
 
 
-def driver_of(node: LocalNode) -> ClusterDriver:
+def get_cluster_driver(node: LocalNode) -> ClusterDriver:
     """Update the cached time of a node and return its `ClusterDriver`. Raises RuntimeError if it is down."""
     if not node.is_up:
         raise StateError(f"the server on {node.address} is not running")
@@ -445,10 +454,10 @@ def driver_of(node: LocalNode) -> ClusterDriver:
 
 
 def stop(node: LocalNode, save: bool | None) -> None:
-    """`LocalNode.stop`, in the form that `call` takes."""
+    """Call `node.stop`. This wrapper exists because `Member.call` passes no keyword arguments."""
     node.stop(save=save)
 
 
 def is_replica(node: LocalNode) -> bool:
-    """`LocalNode.is_replica`, in the form that `call` takes."""
+    """Return `node.is_replica`. This wrapper exists because `Member.call` needs a function."""
     return node.is_replica

@@ -19,7 +19,7 @@ MemberT = TypeVar("MemberT", bound=Member)
 
 
 class NodeHost(ABC, Generic[MemberT]):
-    """What the life cycle needs beside its nodes."""
+    """The environment of a deployment's nodes. It creates nodes, and provides the clock and the timeline."""
 
     timeline: Timeline
     random: Random
@@ -36,11 +36,11 @@ class NodeHost(ABC, Generic[MemberT]):
 
     @abstractmethod
     def new_node(self) -> MemberT:
-        """Another server on a free port, which is not started yet."""
+        """Create another node on a free port, without starting it."""
 
     @abstractmethod
     async def supervise(self, start: Callable[[], Awaitable[None]]) -> None:
-        """Await `start()`, which starts all nodes, and explain its failure."""
+        """Await `start()`, which starts all nodes, and add the cause to the error if it fails."""
 
     def write_files(self) -> None:
-        """Called before all nodes start, to write the files that they lack."""
+        """Write the files that the nodes need and do not have yet. This runs before all nodes start."""

@@ -11,7 +11,7 @@ from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.net.network import BUS, REPLICATION, SENTINEL
 
 _BETWEEN_SERVERS: Final = frozenset((BUS, REPLICATION, SENTINEL))
-_MAY_NOT_FAIL: Final = CommandError("ERR not all of these nodes may have faults")
+_FAULTS_DISABLED: Final = CommandError("ERR not all of these nodes may have faults")
 
 
 async def cut(some: Collection[Member], others: Collection[Member], *, one_way: bool = False) -> None:
@@ -19,28 +19,28 @@ async def cut(some: Collection[Member], others: Collection[Member], *, one_way: 
 
     Raises CommandError, without any change, if faults are disabled on a node.
     """
-    if False in [await node.look(_may_fail) for node in (*some, *others)]:
-        raise _MAY_NOT_FAIL
+    if False in [await node.query(_allows_faults) for node in (*some, *others)]:
+        raise _FAULTS_DISABLED
     for one in some:
         for other in others:
-            await _block(one, other, blocks_in=not one_way, blocks_out=True)
-            await _block(other, one, blocks_in=True, blocks_out=not one_way)
+            await _block_traffic(one, other, blocks_in=not one_way, blocks_out=True)
+            await _block_traffic(other, one, blocks_in=True, blocks_out=not one_way)
 
 
-def _may_fail(node: LocalNode) -> bool:
+def _allows_faults(node: LocalNode) -> bool:
     return node.server.state.faults is not None
 
 
-async def _block(node: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
-    """Block what a running node receives or sends on the connections that it opens to `peer`."""
+async def _block_traffic(node: Member, peer: Member, *, blocks_in: bool, blocks_out: bool) -> None:
+    """Block incoming or outgoing data on the connections that `node` opens to `peer`, if `node` is up."""
     if node.is_up:
         address = peer.host, peer.port
         trouble = WireTrouble(
             wires=_BETWEEN_SERVERS, peer=address, blocks_in=blocks_in, blocks_out=blocks_out
         )
-        await node.call(_begin, trouble)
+        await node.call(_begin_wire_fault, trouble)
 
 
-def _begin(node: LocalNode, trouble: WireTrouble) -> None:
+def _begin_wire_fault(node: LocalNode, trouble: WireTrouble) -> None:
     if (faults := node.server.state.faults) is not None:
         faults.begin(faults.wire_fault(trouble))

@@ -48,7 +48,7 @@ class PortReservation:
             port = among[(start + at) % len(among)]
             if len(self.ports) == count:
                 return
-            if self._take(port, with_bus):
+            if self._try_to_reserve(port, with_bus):
                 self.ports.append(port)
         if len(self.ports) < count:
             self.close()
@@ -58,12 +58,14 @@ class PortReservation:
         """End the reservation, so that others can use the ports."""
         self._holders.close()
 
-    def _take(self, port: int, with_bus: bool) -> bool:
+    def _try_to_reserve(self, port: int, with_bus: bool) -> bool:
+        """Reserve a port, and with `with_bus` its bus port. Return False if one of them is in use."""
+        numbers = [port, port + self._bus_offset] if with_bus else [port]
         with contextlib.ExitStack() as holders:
-            for number in (port, port + self._bus_offset) if with_bus else (port,):
+            for number in numbers:
                 try:
-                    holders.enter_context(_bound(number, socket.SOCK_DGRAM))
-                    _bound(number, socket.SOCK_STREAM).close()
+                    holders.enter_context(_bind_socket(number, socket.SOCK_DGRAM))
+                    _bind_socket(number, socket.SOCK_STREAM).close()
                 except OSError as error:
                     if error.errno in (errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL):
                         self.close()
@@ -73,8 +75,8 @@ class PortReservation:
         return True
 
 
-def _bound(port: int, kind: socket.SocketKind) -> socket.socket:
-    """A socket bound to a port. Raises OSError."""
+def _bind_socket(port: int, kind: socket.SocketKind) -> socket.socket:
+    """Create a socket and bind it to a loopback port. Raises OSError."""
     bound = socket.socket(socket.AF_INET, kind)
     try:
         # Without SO_REUSEADDR, old connections in TIME_WAIT would make a free port look taken.

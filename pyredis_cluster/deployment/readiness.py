@@ -1,4 +1,4 @@
-"""Whether nodes are ready. Each node tells its `State`, and the rules look only at these."""
+"""Decides whether nodes are ready. Each node reports a `NodeState`, and the checks use only these states."""
 
 from __future__ import annotations
 
@@ -6,21 +6,24 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 
-from pyredis_cluster.deployment.node import LocalNode, Member, driver_of
+from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.protocol.slots import SLOT_COUNT
 
 if TYPE_CHECKING:
     from pyredis_cluster.sentinel.instance import Master
 
-View = dict[str, tuple[str, bytes | bytearray]]
+ClusterView = dict[str, tuple[str, bytes | bytearray]]
 """For the id of each cluster node, the id of its primary and its slots."""
 
 
-class Watched(NamedTuple):
-    """What a sentinel knows of a primary. It is calm while it reaches the primary, and no failover runs."""
+class WatchedPrimary(NamedTuple):
+    """A sentinel's view of one primary.
+
+    `is_healthy` means that the sentinel reaches the primary, and that no failover is running.
+    """
 
     name: bytes
-    is_calm: bool
+    is_healthy: bool
     port: int
     """The port that the sentinel names to clients."""
     replica_ports: frozenset[int]
@@ -30,8 +33,8 @@ class Watched(NamedTuple):
 
 
 @dataclass(slots=True)
-class State:
-    """A running node at one moment."""
+class NodeState:
+    """The state of a running node at one moment."""
 
     host: str
     port: int
@@ -43,41 +46,42 @@ class State:
     offset: int
     """How much of the replication stream a primary has written, or a replica has applied."""
     replica_count: int
-    is_changed: bool
-    """Whether a reset must start the node again, even if it has its first role and slots."""
-    watched: list[Watched] | None = None
+    needs_restart: bool
+    """Whether a reset must restart the node, even if it has its initial role and slots."""
+    watched: list[WatchedPrimary] | None = None
     """None if the node is no sentinel."""
     node_id: str = ""
     slot_count: int = 0
-    view: View = field(default_factory=dict)
+    view: ClusterView = field(default_factory=dict)
     hidden_ids: frozenset[str] = frozenset()
     """The replicas that CLUSTER SLOTS leaves out, because their offset is not known to be above 0."""
 
 
-def state_of(node: LocalNode) -> State:
-    """The state of a running node. O(nodes)."""
+def read_state(node: LocalNode) -> NodeState:
+    """Return the current state of a running node. O(nodes)."""
     server = node.server
     config, roles, maintenance = server.config, server.replication_roles, server.state.maintenance
     faults = server.state.faults
     has_begun = server.cluster is not None or not config.flag("cluster-enabled")
-    state = State(
-        node.host,
-        node.port,
-        server.freezer.is_paused or (faults is not None and faults.is_cut_off),
-        has_begun and not server.loading.is_active and (not node.is_replica or roles.is_link_up),
-        roles.primary,
-        progress_of(node).offset,
-        len(server.state.replicas or ()),
-        # An unfinished replacement would close the connections of the next test.
-        (maintenance is not None and maintenance.is_replacing)
-        or server.state.pauses.is_active,  # CLIENT PAUSE would hold back the FLUSHALL.
-        [] if config.is_sentinel else None,
+    # An unfinished replacement would close the connections of the next test.
+    is_being_replaced = maintenance is not None and maintenance.is_replacing
+    state = NodeState(
+        host=node.host,
+        port=node.port,
+        is_paused=server.freezer.is_paused or (faults is not None and faults.is_cut_off),
+        is_serving=has_begun and not server.loading.is_active and (not node.is_replica or roles.is_link_up),
+        primary=roles.primary,
+        offset=read_replication_progress(node).offset,
+        replica_count=len(server.state.replicas or ()),
+        # CLIENT PAUSE would hold back the FLUSHALL of a reset.
+        needs_restart=is_being_replaced or server.state.pauses.is_active,
+        watched=[] if config.is_sentinel else None,
     )
     if server.sentinel is not None:
-        state.watched = list(map(_watched, server.sentinel.core.state.masters.values()))
-        state.is_changed |= server.sentinel.core.state.current_epoch > 0
+        state.watched = list(map(_describe_watched_primary, server.sentinel.core.state.masters.values()))
+        state.needs_restart |= server.sentinel.core.state.current_epoch > 0
     elif server.cluster is not None:
-        _add_cluster(state, node)
+        _add_cluster_fields(state, node)
     return state
 
 
@@ -93,8 +97,8 @@ class Shard(NamedTuple):
         return [self.primary, *self.replicas]
 
 
-def shards_of(nodes: Sequence[Member], states: Sequence[State]) -> list[Shard]:
-    """Group the nodes that have these states. A sentinel counts as a primary without replicas."""
+def group_into_shards(nodes: Sequence[Member], states: Sequence[NodeState]) -> list[Shard]:
+    """Group the nodes into shards by their states. A sentinel counts as a primary without replicas."""
     by_port = {node.port: node for node in nodes}
     shards = {each.port: Shard(by_port[each.port], []) for each in states if each.primary is None}
     for each in states:
@@ -103,28 +107,29 @@ def shards_of(nodes: Sequence[Member], states: Sequence[State]) -> list[Shard]:
     return list(shards.values())
 
 
-class Progress(NamedTuple):
-    """The fields of `State` that concern replication, which are much cheaper to get."""
+class ReplicationProgress(NamedTuple):
+    """The replication fields of `NodeState`, which are much cheaper to read than all of it."""
 
     port: int
     primary: tuple[str, int] | None
     offset: int
 
 
-def progress_of(node: LocalNode) -> Progress:
-    """How far a running node has come in its replication stream."""
+def read_replication_progress(node: LocalNode) -> ReplicationProgress:
+    """Return the primary and the replication offset of a running node."""
     server = node.server
     roles = server.replication_roles
     offset = server.state.replication.offset if roles.primary is None else roles.processed_offset
-    return Progress(node.port, roles.primary, offset)
+    return ReplicationProgress(node.port, roles.primary, offset)
 
 
-def _add_cluster(state: State, node: LocalNode) -> None:
-    cluster, migrations = driver_of(node).core.state, node.server.slot_migrations
+def _add_cluster_fields(state: NodeState, node: LocalNode) -> None:
+    """Fill in the fields of `state` that only a cluster node has."""
+    cluster, migrations = get_cluster_driver(node).core.state, node.server.slot_migrations
     myself, known = cluster.myself, cluster.nodes.values()
     state.is_serving &= cluster.ok and not (myself.is_replica and cluster.manual_failover)
     is_migrating = cluster.migrating_to or cluster.importing_from or (migrations and not migrations.is_unused)
-    state.is_changed |= bool(is_migrating)
+    state.needs_restart |= bool(is_migrating)
     state.node_id, state.slot_count = myself.node_id, myself.slot_count
     state.view = {each.node_id: (each.primary.node_id if each.primary else "", each.slots) for each in known}
     state.hidden_ids = frozenset(
@@ -134,46 +139,52 @@ def _add_cluster(state: State, node: LocalNode) -> None:
     )
 
 
-def _watched(master: Master) -> Watched:
+def _describe_watched_primary(master: Master) -> WatchedPrimary:
     from pyredis_cluster.sentinel.instance import DOWN, FailoverState  # only where there are sentinels
 
     replicas, sentinels = master.replicas.values(), master.sentinels.values()
-    return Watched(
-        master.name,
-        master.failover_state == FailoverState.NONE and master.info_ms != 0 and not master.flags & DOWN,
-        master.current_address.port,
-        frozenset(r.address.port for r in replicas if r.info_ms and r.master_link_up and not r.flags & DOWN),
-        sum(not each.link.is_disconnected and not each.flags & DOWN for each in sentinels),
+    is_reached = master.info_ms != 0 and not master.flags & DOWN
+    in_sync = [each for each in replicas if each.info_ms and each.master_link_up and not each.flags & DOWN]
+    return WatchedPrimary(
+        name=master.name,
+        is_healthy=is_reached and master.failover_state == FailoverState.NONE,
+        port=master.current_address.port,
+        replica_ports=frozenset(each.address.port for each in in_sync),
+        sentinel_count=sum(not each.link.is_disconnected and not each.flags & DOWN for each in sentinels),
     )
 
 
-async def states_of(nodes: Iterable[Member]) -> list[State]:
-    """The states of the running nodes among these."""
-    return [state for node in nodes if (state := await node.look(state_of)) is not None]
+async def collect_states(nodes: Iterable[Member]) -> list[NodeState]:
+    """Ask each node for its state, and return the states of the nodes that answer."""
+    return [state for node in nodes if (state := await node.query(read_state)) is not None]
 
 
-def members_among(states: Sequence[State]) -> Sequence[State]:
-    """Leave out the nodes that have left their cluster, as after `del-node`, unless all have."""
-    return [state for state in states if state.slot_count or len(state.view) != 1] or states
+def exclude_removed_nodes(states: Sequence[NodeState]) -> Sequence[NodeState]:
+    """Drop the states of nodes that have left their cluster, as after `del-node`, unless all have left."""
+    members = [state for state in states if state.slot_count or len(state.view) != 1]
+    return members or states
 
 
-def are_serving(states: Sequence[State]) -> bool:
-    """Whether each server serves clients, and each sentinel reaches all these nodes."""
+def are_serving(states: Sequence[NodeState]) -> bool:
+    """Return whether each server serves clients, and each sentinel reaches all the other nodes."""
     ports = {state.port for state in states if state.watched is None}
-    other_count = len(states) - len(ports) - 1
-    return all(
-        state.is_serving
-        if state.watched is None
-        else any(
-            each.is_calm and ports <= {each.port, *each.replica_ports} and each.sentinel_count >= other_count
-            for each in state.watched
-        )
-        for state in states
-    )
+    other_sentinel_count = len(states) - len(ports) - 1
+
+    def reaches_all(watched: WatchedPrimary) -> bool:
+        reaches_servers = ports <= {watched.port, *watched.replica_ports}
+        return watched.is_healthy and reaches_servers and watched.sentinel_count >= other_sentinel_count
+
+    for state in states:
+        if state.watched is None:
+            if not state.is_serving:
+                return False
+        elif not any(reaches_all(watched) for watched in state.watched):
+            return False
+    return True
 
 
-def is_ready(states: Sequence[State]) -> bool:
-    """Whether the nodes are serving, agree on their roles, and have a primary for all keys.
+def is_ready(states: Sequence[NodeState]) -> bool:
+    """Return whether the nodes are serving, agree on their roles, and have a primary for all keys.
 
     Paused nodes do not count, even if the others still wait for them.
     """
@@ -185,26 +196,27 @@ def is_ready(states: Sequence[State]) -> bool:
         return is_whole and all(state.view == awake[0].view for state in awake)
     servers = [state for state in awake if state.watched is None]
     primaries = [(state.host, state.port) for state in servers if state.primary is None]
-    return (
-        len(primaries) == 1
-        and all(state.primary in (None, primaries[0]) for state in servers)
-        and all(primaries[0][1] in [each.port for each in state.watched] for state in awake if state.watched)
-    )
+    if len(primaries) != 1:
+        return False
+    host, port = primaries[0]
+    replicas_agree = all(state.primary in (None, (host, port)) for state in servers)
+    sentinels_agree = all(port in [each.port for each in state.watched] for state in awake if state.watched)
+    return replicas_agree and sentinels_agree
 
 
-def are_shown(states: Sequence[State]) -> bool:
-    """Whether CLUSTER SLOTS shows all replicas among these nodes, on each of them."""
+def are_replicas_listed(states: Sequence[NodeState]) -> bool:
+    """Return whether CLUSTER SLOTS on each of these nodes lists all replicas among them."""
     ids = {state.node_id for state in states}
     return all(ids.isdisjoint(state.hidden_ids) for state in states)
 
 
-def are_caught_up(states: Sequence[State | Progress]) -> bool:
-    """Whether each replica among these nodes has applied all that its primary has written."""
+def are_caught_up(states: Sequence[NodeState | ReplicationProgress]) -> bool:
+    """Return whether each replica has applied all writes of its primary."""
     offsets = {state.port: state.offset for state in states}
     return all(state.offset == offsets.get(state.primary[1]) for state in states if state.primary)
 
 
-def follows(node: LocalNode, primary: Member) -> bool:
-    """Whether a running server is a replica in sync with `primary`."""
+def is_synced_with(node: LocalNode, primary: Member) -> bool:
+    """Return whether a running server is a replica in sync with `primary`."""
     roles = node.server.replication_roles
     return roles.is_link_up and roles.primary == (primary.host, primary.port)

@@ -1,4 +1,4 @@
-"""Puts the state of servers in this process into the form that the package `diagnosis` takes.
+"""Collects the state of servers in this process as `Facts` for the package `diagnosis`.
 
 Nothing is sent to the servers, so their statistics do not change, and stopped ones cause no delay.
 """
@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.deployment.readiness import is_ready, states_of
+from pyredis_cluster.deployment.readiness import collect_states, is_ready
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.survey import Belief, Doubt, Facts, Link, OpenSlot, Role, Rules, Survey
@@ -33,35 +33,38 @@ _ANY_DOUBT: Final = sum(_DOUBTS)
 _ROLES: Final[dict[bytes, Role]] = {b"master": "primary", b"slave": "replica", b"sentinel": "sentinel"}
 
 
-async def troubles(nodes: Iterable[Member]) -> list[str]:
-    """A sentence for each thing that is wrong with these nodes, the most important first. O(nodes²)."""
-    facts = [await node.look(facts_of_member) or _facts_of_silent(node) for node in nodes]
+async def describe_problems(nodes: Iterable[Member]) -> list[str]:
+    """Return a sentence for each problem of these nodes, the most important first. O(nodes²)."""
+    facts = [await node.query(collect_node_facts) or _make_silent_node_facts(node) for node in nodes]
     return [reason.text for reason in reasons(Survey(facts)) if reason.level != "good"]
 
 
-async def obstacles_of(nodes: Sequence[Member]) -> list[str]:
-    """Each reason why these nodes are not ready, the most important first; none if they are ready."""
-    if is_ready(await states_of(nodes)):
+async def explain_why_not_ready(nodes: Sequence[Member]) -> list[str]:
+    """Return the reasons why these nodes are not ready, the most important first; none if they are ready."""
+    if is_ready(await collect_states(nodes)):
         return []
-    return await troubles(nodes) or ["A node is starting, or has not heard of the present roles yet."]
+    return await describe_problems(nodes) or [
+        "A node is starting, or has not heard of the present roles yet."
+    ]
 
 
 def obstacles(nodes: Sequence[LocalNode]) -> Iterator[str]:
-    """Yield what `obstacles_of` returns, for nodes in this process."""
-    yield from at_once(obstacles_of(nodes))
+    """Yield the reasons why these nodes, which run in this process, are not ready."""
+    yield from at_once(explain_why_not_ready(nodes))
 
 
-def facts_of_member(node: LocalNode) -> Facts:
-    """The facts of a server that may be down."""
-    return facts_of(node.server, node.address) if node.is_up else _facts_of_silent(node)
+def collect_node_facts(node: LocalNode) -> Facts:
+    """Collect the facts of a node, which may be down."""
+    return collect_server_facts(node.server, node.address) if node.is_up else _make_silent_node_facts(node)
 
 
-def _facts_of_silent(node: Member) -> Facts:
+def _make_silent_node_facts(node: Member) -> Facts:
+    """Return the facts of a node that does not answer: it is either paused or down."""
     return Facts(f"{node.host}:{node.port}", state="paused" if node.is_up else "down")
 
 
-def facts_of(server: Server, address: str = "") -> Facts:
-    """The facts of a server that has not ended. `address` is its name in them."""
+def collect_server_facts(server: Server, address: str = "") -> Facts:
+    """Collect the facts of a running or paused server, and name it `address` in them."""
     # A server's own `now_ms` stands still while it is idle or paused.
     now_ms = server.state.clock.unix_ns() // 1_000_000
     facts = Facts(
@@ -69,28 +72,30 @@ def facts_of(server: Server, address: str = "") -> Facts:
         address,
         "paused" if server.freezer.is_paused else "up",
         is_cluster=server.config.flag("cluster-enabled"),
-        cut_from=_cut_from(server),
+        cut_from=_find_blocked_peers(server),
     )
     if server.sentinel is not None:
-        return _of_sentinel(facts, server.sentinel.core.state, now_ms)
+        return _add_sentinel_facts(facts, server.sentinel.core.state, now_ms)
     roles, state = server.replication_roles, server.state
     facts = replace(
         facts,
         keys=state.keyspace.key_count(),
         offset=state.replication.offset if roles.primary is None else roles.processed_offset,
-        link=_link(server) if roles.primary is not None else None,
+        link=_describe_primary_link(server) if roles.primary is not None else None,
     )
     if server.cluster is not None:
-        return _of_node(facts, server.cluster.core.state, now_ms)
+        return _add_cluster_facts(facts, server.cluster.core.state, now_ms)
     if facts.is_cluster or server.config.is_sentinel:  # The server is just starting.
         return facts
     primary = "{}:{}".format(*roles.primary) if roles.primary is not None else ""
     beliefs = [Belief(address, address, "replica" if primary else "primary", primary)]
-    beliefs += [Belief(primary, primary, "primary")] if primary else []
+    if primary:
+        beliefs.append(Belief(primary, primary, "primary"))
     return replace(facts, beliefs={each.node_id: each for each in beliefs})
 
 
-def _cut_from(server: Server) -> frozenset[str]:
+def _find_blocked_peers(server: Server) -> frozenset[str]:
+    """Return the addresses of the peers with which a fault blocks the server's cluster bus traffic."""
     faults = server.state.faults
     described = [fault.describe() for fault in faults.active.values()] if faults is not None else []
     blocks = [each for each in described if b"blocks" in each and "bus" in str(each.get(b"wires", "bus"))]
@@ -98,7 +103,8 @@ def _cut_from(server: Server) -> frozenset[str]:
     return frozenset([peer.decode() for peer in peers if isinstance(peer, bytes)])
 
 
-def _link(server: Server) -> Link:
+def _describe_primary_link(server: Server) -> Link:
+    """Return the state of a replica's link to its primary."""
     roles = server.replication_roles
     fields = dict(roles.info())
     silent_s = fields["master_last_io_seconds_ago" if roles.is_link_up else "master_link_down_since_seconds"]
@@ -112,9 +118,13 @@ def _link(server: Server) -> Link:
     )
 
 
-def _of_node(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
+def _add_cluster_facts(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
+    """Return `facts` with the node's view of its cluster added."""
     settings = state.settings
-    beliefs = {node_id: _belief(node, now_ms, settings.tls_cluster) for node_id, node in state.nodes.items()}
+    beliefs = {
+        node_id: _describe_known_node(node, now_ms, settings.tls_cluster)
+        for node_id, node in state.nodes.items()
+    }
     return replace(
         facts,
         node_id=state.myself.node_id,
@@ -133,9 +143,13 @@ def _of_node(facts: Facts, state: ClusterState, now_ms: int) -> Facts:
     )
 
 
-def _belief(node: KnownNode, now_ms: int, is_tls: bool) -> Belief:
+def _describe_known_node(node: KnownNode, now_ms: int, is_tls: bool) -> Belief:
+    """Return what a cluster node believes about `node`, one of the nodes that it knows."""
     flags = node.flags
     is_awaited = node.ping_sent_ms and node.ping_sent_ms >= node.data_received_ms
+    doubt: Doubt = ""
+    if flags & _ANY_DOUBT:
+        doubt = next(name for flag, name in _DOUBTS.items() if flags & flag)
     return Belief(
         node.node_id,
         f"{node.ip}:{node.client_port(is_tls)}",
@@ -143,18 +157,20 @@ def _belief(node: KnownNode, now_ms: int, is_tls: bool) -> Belief:
         node.primary.node_id if node.primary is not None else "",
         node.slot_owner.config_epoch,
         node.slot_bits() if node.slot_count else 0,
-        next(doubt for flag, doubt in _DOUBTS.items() if flags & flag) if flags & _ANY_DOUBT else "",
+        doubt,
         max(now_ms - node.ping_sent_ms, 1) if is_awaited else 0,
         not flags & wire.NOFAILOVER,
         node.bus_port,
     )
 
 
-def _of_sentinel(facts: Facts, state: SentinelState, now_ms: int) -> Facts:
+def _add_sentinel_facts(facts: Facts, state: SentinelState, now_ms: int) -> Facts:
+    """Return `facts` with the sentinel's view of its first primary, the replicas and the sentinels added."""
     beliefs = [Belief(facts.address, facts.address, "sentinel")]
-    for primary in list(state.masters.values())[:1]:
+    if state.masters:
+        primary = next(iter(state.masters.values()))
         watched = (primary, *primary.replicas.values(), *primary.sentinels.values())
-        beliefs += [_watched(each, now_ms) for each in watched]
+        beliefs += [_describe_watched_instance(each, now_ms) for each in watched]
         facts = replace(
             facts,
             epoch=primary.config_epoch,
@@ -164,22 +180,28 @@ def _of_sentinel(facts: Facts, state: SentinelState, now_ms: int) -> Facts:
     return replace(facts, beliefs={each.node_id: each for each in beliefs})
 
 
-def _watched(watched: instance.Instance, now_ms: int) -> Belief:
-    address, flags, awaited_ms = address_of(watched), watched.flags, watched.link.awaited_ping_ms
+def _describe_watched_instance(watched: instance.Instance, now_ms: int) -> Belief:
+    """Return what a sentinel believes about a server or another sentinel."""
+    address, flags, awaited_ms = _format_address(watched), watched.flags, watched.link.awaited_ping_ms
     server = watched if isinstance(watched, instance.DataInstance) else None
+    doubt: Doubt = ""
+    if flags & instance.O_DOWN:
+        doubt = "failed"
+    elif flags & instance.S_DOWN:
+        doubt = "suspected"
     return Belief(
         address,
         address,
         _ROLES[watched.type],
-        address_of(watched.master) if isinstance(watched, instance.Replica) else "",
+        _format_address(watched.master) if isinstance(watched, instance.Replica) else "",
         watched.config_epoch if isinstance(watched, instance.Master) else 0,
-        doubt="failed" if flags & instance.O_DOWN else "suspected" if flags & instance.S_DOWN else "",
+        doubt=doubt,
         silent_ms=max(now_ms - awaited_ms, 1) if awaited_ms else 0,
         may_take_over=server is None or server.priority != 0,
         has_info=server is None or server.info_ms != 0,
     )
 
 
-def address_of(watched: instance.Instance) -> str:
-    """The address of a server or sentinel that a sentinel knows, as `host:port`."""
+def _format_address(watched: instance.Instance) -> str:
+    """Return the address of a server or sentinel that a sentinel knows, as `host:port`."""
     return f"{watched.address.ip.decode()}:{watched.address.port}"

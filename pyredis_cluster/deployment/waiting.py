@@ -1,4 +1,4 @@
-"""Waits for a condition of nodes, which have no event that could be awaited."""
+"""Polls for conditions of nodes, which have no event that could be awaited."""
 
 from __future__ import annotations
 
@@ -18,27 +18,34 @@ _POLL_S: Final = 0.002
 async def until(holds: Callable[[], bool | Awaitable[bool]], limit_s: float, what: str) -> None:
     """Wait until `holds()` is true. Raises TimeoutError with the text `what` after `limit_s` seconds.
 
-    An event loop with virtual time says in `poll_s` how often to look.
+    An event loop with virtual time sets the polling interval in its attribute `poll_s`.
     """
     loop = asyncio.events.get_running_loop()
     virtual_poll_s = getattr(loop, "poll_s", 0)
     now_s = loop.time if virtual_poll_s else real_time.monotonic
-    end_s, quick_turns = now_s() + limit_s, 0 if virtual_poll_s else _QUICK_TURNS
+    end_s = now_s() + limit_s
+    quick_turns = 0 if virtual_poll_s else _QUICK_TURNS
     while True:
-        began_s, result = now_s(), holds()
-        if await result if isinstance(result, Awaitable) else result:
+        began_s = now_s()
+        result = holds()
+        if isinstance(result, Awaitable):
+            result = await result
+        if result:
             return
         if quick_turns:
             quick_turns -= 1
             await asyncio.tasks.sleep(0)
         elif now_s() > end_s:
             raise TimeoutError(f"not within {limit_s} s: {what}")
-        else:  # Leave most of the time to the nodes, even if there are so many that a look takes long.
+        else:  # Leave most of the time to the nodes, even if there are so many that a check takes long.
             await real_time.sleep(virtual_poll_s or max(_POLL_S, 2 * (now_s() - began_s)))
 
 
 def at_once(work: Coroutine[Any, Any, _T]) -> _T:
-    """The result of a coroutine that only calls nodes in this process, and so never has to wait."""
+    """Run a coroutine that never suspends, without an event loop, and return its result.
+
+    Use it for coroutines that only call nodes in this process. Raises AssertionError if it does suspend.
+    """
     try:
         work.send(None)
     except StopIteration as end:

@@ -57,10 +57,17 @@ class ByFault:
         return int(self.fault("NODE", port, "REPLACE", "GRACE", 1)[1])
 
     def fail_over(self, port):
-        self.fault("FAILOVER", *[port] * bool(port))
+        if port:
+            self.fault("FAILOVER", port)
+        else:
+            self.fault("FAILOVER")
 
     def migrate(self, slot, port, part=None, atomic=False):
-        options = ["PART", part] * (part is not None) + ["ATOMIC"] * atomic
+        options = []
+        if part is not None:
+            options += ["PART", part]
+        if atomic:
+            options.append("ATOMIC")
         self.fault("MIGRATE", "SLOT", slot, slot, "TO", port, *options)
 
     def partition(self, port, other):
@@ -124,7 +131,9 @@ class ByPython:
         self._node(port).resume()
 
     def add(self, primary):
-        return self._handle.add_node(**{"replica_of": self._node(primary)} if self._is_cluster else {}).port
+        if self._is_cluster:
+            return self._handle.add_node(replica_of=self._node(primary)).port
+        return self._handle.add_node().port
 
     def remove(self, port):
         try:
@@ -139,7 +148,10 @@ class ByPython:
         return port
 
     def fail_over(self, port):
-        self._handle.fail_over(*[self._node(port)] if port else [])
+        if port:
+            self._handle.fail_over(self._node(port))
+        else:
+            self._handle.fail_over()
 
     def migrate(self, slot, port, part=None, atomic=False):
         if part is None:
@@ -157,7 +169,10 @@ class ByPython:
         self._handle.clock.advance(seconds)
 
     def freeze(self, on):
-        self._handle.clock.freeze() if on else self._handle.clock.unfreeze()
+        if on:
+            self._handle.clock.freeze()
+        else:
+            self._handle.clock.unfreeze()
 
     def reset(self):
         self._handle.reset()

@@ -41,7 +41,10 @@ def test_a_silent_primary_is_replaced_and_comes_back_as_a_replica(redis_sentinel
     assert group.primary is not old
     assert port_behind(group.endpoint[1]) == group.primary.port
     assert group.client().incr("a") == 2
-    old.start() if fault == "kill" else group.heal()
+    if fault == "kill":
+        old.start()
+    else:
+        group.heal()
     group.wait_ready()
     assert old.is_replica
     assert "endpoint_moved" in [event.kind for event in group.events]

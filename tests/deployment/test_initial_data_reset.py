@@ -11,8 +11,8 @@ from benchmarks.growth.population import data_lines, values_for
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.data.undo_log import Copy
 from pyredis_cluster.deployment.initial_data.content import InitialData
-from pyredis_cluster.deployment.initial_data.renewal import Renewal
-from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, with_later_times
+from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
+from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from tests.deployment.test_isolation import SIZE, play
 from tests.support.inloop import peer
@@ -44,18 +44,18 @@ def nodes_of(servers):
 
 def without_times(copy, now_ms):
     if has_consumers(copy, EncodingLimits()):
-        return with_later_times(copy, -now_ms, EncodingLimits()).content
+        return shift_consumer_times(copy, -now_ms, EncodingLimits()).content
     return copy.is_timed or copy.content
 
 
 def data_of(servers):
     """For each node, its keys with their values, and its definitions."""
-    copies = [InitialData.of(node.server) for node in nodes_of(servers)]
+    copies = [InitialData.copy_from(node.server) for node in nodes_of(servers)]
     return [
         (
             {at: without_times(copy, each.time_ms) for at, copy in each.keys.items()},
             each.functions,
-            each.of_modules,
+            each.module_requests,
             each.scripts,
         )
         for each in copies
@@ -188,7 +188,9 @@ def test_ttls_do_not_depend_on_the_length_of_the_suite(tmp_path, monkeypatch, pa
 
 def test_many_ttls_are_renewed_less_often_than_a_short_one():
     keys = {(0, b"%d" % number): Copy(b"", True, 3_600_000) for number in range(10_000)}
-    renewal = Renewal(InitialData({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {})
+    renewal = RenewalSchedule(
+        InitialData({**keys, (0, b"short"): Copy(b"", True, 1000)}, 0, [], [], []), 0, {}
+    )
     assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 
 

@@ -63,7 +63,9 @@ def running(tmp_path_factory):
             driver = ByPython(handle)
             drivers[shape, way] = driver if way == "python" else ByFault(driver.ports)
         else:
-            words = words.split() + ["--processes"] * (way == "processes")
+            words = words.split()
+            if way == "processes":
+                words.append("--processes")
             words += [word for name, value in CONFIG.items() for word in (f"--{name}", value)]
             _, ports = stack.enter_context(up_with_faults(tmp_path_factory.mktemp("up"), *words))
             drivers[shape, way] = ByFault(ports)
@@ -189,12 +191,18 @@ def test_a_reset_starts_a_dead_node(nodes):
 @pytest.mark.parametrize("fault", ["pause", "partition"])
 def test_a_replica_is_cut_off_until_it_is_healed(nodes, fault):
     first, replica = nodes.ports[0], nodes.ports[2]
-    nodes.pause(replica) if fault == "pause" else nodes.partition(replica, first)
+    if fault == "pause":
+        nodes.pause(replica)
+    else:
+        nodes.partition(replica, first)
     with RawClient(first) as client:
         client.call("SET", "b", "late")
         wanted = int(client.call("INFO", "replication").partition(b"connected_slaves:")[2][:1])
         assert client.call("WAIT", wanted, 100) != b":%d\r\n" % wanted
-        nodes.resume(replica) if fault == "pause" else nodes.heal()
+        if fault == "pause":
+            nodes.resume(replica)
+        else:
+            nodes.heal()
         assert client.call("WAIT", wanted, 10_000) == b":%d\r\n" % wanted
 
 

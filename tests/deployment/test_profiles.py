@@ -12,7 +12,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from pyredis_cluster import Cluster, ClusterCheck, SentinelGroup, Server
-from pyredis_cluster.deployment.profiles.loading import DATA, built_in, load_profile
+from pyredis_cluster.deployment.profiles.loading import DATA, list_built_in_profiles, load_profile
 from pyredis_cluster.testing.fixtures.application import build_port_options
 
 pytest_plugins = "pytester"
@@ -226,7 +226,7 @@ def test_a_login_comes_before_the_rules_for_keys():
             server.client().sunion("a", "b")
 
 
-@pytest.mark.parametrize("name", built_in())
+@pytest.mark.parametrize("name", list_built_in_profiles())
 def test_the_methods_of_a_test_keep_working(name):
     with Server(hosted=name) as server:
         client = server.client()
@@ -317,7 +317,7 @@ def test_wrong_options(kind, options, reason):
         kind(**options)
 
 
-@pytest.mark.parametrize("name", built_in())
+@pytest.mark.parametrize("name", list_built_in_profiles())
 def test_our_files_pass_the_checks_for_those_of_users(name):
     rules = load_profile(str(DATA / f"{name}.toml")).rules
     assert all(rule.source.startswith("https://") for rule in rules)
@@ -389,7 +389,9 @@ def test_the_suite_is_told_from_the_application(pytester, how):
         """,
         test_shop="def test_set(client):\n    assert client.set('a', 1)",
     )
-    command = [sys.executable, "-m", "pytest", "-p", "no:asyncio", *["-n", "1"] * (how == "xdist")]
+    command = [sys.executable, "-m", "pytest", "-p", "no:asyncio"]
+    if how == "xdist":
+        command += ["-n", "1"]
     if how == "run":
         options = ["--check-for", "memorystore", "--cluster-check-json", "found.json"]
         command = [sys.executable, "-m", "pyredis_cluster", "run", *options, "--", *command]

@@ -50,9 +50,9 @@ class Source:
         if not members:
             return {}
         # Imported here, because `status --web` needs no part of the server.
-        from pyredis_cluster.deployment.surveying import facts_of_member
+        from pyredis_cluster.deployment.surveying import collect_node_facts
 
-        return {facts.address: facts for facts in map(facts_of_member, members)}
+        return {facts.address: facts for facts in map(collect_node_facts, members)}
 
     def _poll_only(self, addresses: set[str]) -> None:
         for name in self._polls.keys() - addresses:

@@ -1,1 +1,1 @@
-"""What only a cluster needs: its first nodes.conf, new nodes, failovers and moving slots."""
+"""Operations that only a cluster has: creating it, adding nodes, failovers and slot migrations."""

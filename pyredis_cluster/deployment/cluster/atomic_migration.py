@@ -7,9 +7,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from pyredis_cluster.cluster.migration.job import Outcome, Phase
-from pyredis_cluster.deployment.cluster.membership import id_of
-from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps, standing_still
-from pyredis_cluster.deployment.node import LocalNode, Member, driver_of
+from pyredis_cluster.deployment.cluster.membership import get_node_id
+from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps, stall_clients
+from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import at_once, until
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.slot_ranges import range_words, ranges_of
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 _MemberT = TypeVar("_MemberT", bound=Member)
 
 _LIMIT_S: Final = 600.0
-_NEWS_S: Final = 2.0
+_PROPAGATION_LIMIT_S: Final = 2.0
 """How long to wait for all nodes to learn the new owner of the slots; paused or partitioned ones cannot."""
 _COPIED: Final = (Phase.WAITING_TO_PAUSE, Phase.WAITING_FOR_PAUSE, Phase.ENDED)
 
@@ -33,20 +33,22 @@ async def agree_on_secret(nodes: Iterable[Member]) -> None:
     The nodes would agree on the lowest secret over the cluster bus, but a test may start a migration sooner.
     """
     running = [node for node in nodes if node.is_up]
-    lowest = min([await node.call(_secret, None) for node in running], default=b"")
+    lowest = min([await node.call(_get_secret) for node in running], default=b"")
     for node in running:
-        await node.call(_secret, lowest)
+        await node.call(_set_secret, lowest)
 
 
 def share_secret(nodes: Iterable[LocalNode]) -> None:
-    """Do what `agree_on_secret` does, for nodes in this process."""
+    """Run `agree_on_secret` synchronously, for nodes in this process."""
     at_once(agree_on_secret(nodes))
 
 
-def _secret(node: LocalNode, new: bytes | None) -> bytes:
-    state = driver_of(node).core.state
-    state.secret = state.secret if new is None else new
-    return state.secret
+def _get_secret(node: LocalNode) -> bytes:
+    return get_cluster_driver(node).core.state.secret
+
+
+def _set_secret(node: LocalNode, secret: bytes) -> None:
+    get_cluster_driver(node).core.state.secret = secret
 
 
 class AtomicMigration(MigrationSteps[_MemberT]):
@@ -59,7 +61,7 @@ class AtomicMigration(MigrationSteps[_MemberT]):
     def __init__(self, slots: Sequence[int], source: _MemberT, target: _MemberT) -> None:
         super().__init__(slots[0], source, target)
         self.held_slots = self._slots = slots
-        """None are left once `finish` has been called."""
+        """The slots that wait for the handover; empty after `finish`."""
 
     async def begin(self) -> None:
         """Start the migration, as CLUSTER MIGRATION IMPORT (Redis) or CLUSTER MIGRATESLOTS (Valkey) does.
@@ -68,11 +70,11 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         """
         words, self._starter = range_words(ranges_of(self._slots)), self.target
         if await self.source.call(_is_valkey):
-            words = [b"SLOTSRANGE", *words, b"NODE", (await self.target.call(id_of)).encode()]
+            words = [b"SLOTSRANGE", *words, b"NODE", (await self.target.call(get_node_id)).encode()]
             self._starter = self.source
-        async with standing_still(self.source):
-            self._name = await self._starter.call(_start, words)
-            await self.source.call(_hold, self._name, True)
+        async with stall_clients(self.source):
+            self._name = await self._starter.call(_start_migration, words)
+            await self.source.call(_hold_migration, self._name, True)
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
         """Wait until the target has copied all keys of the migrating slots. `part` is ignored.
@@ -80,7 +82,7 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         Returns an empty list of moved keys, because the source serves all keys until `finish` is called.
         Raises CommandError if the migration fails.
         """
-        await self._wait(_COPIED, "the keys are copied")
+        await self._wait_for_phase(_COPIED, "the keys are copied")
         return []
 
     async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
@@ -90,22 +92,26 @@ class AtomicMigration(MigrationSteps[_MemberT]):
         """
         self.held_slots = ()
         if self.source.is_up:
-            await self.source.call(_hold, self._name, False)
-        await self._wait([Phase.ENDED], "the slots have moved")
-        nodes, target_id = (self.source, *primaries), await self.target.call(id_of)
+            await self.source.call(_hold_migration, self._name, False)
+        await self._wait_for_phase([Phase.ENDED], "the slots have moved")
+        nodes, target_id = (self.source, *primaries), await self.target.call(get_node_id)
 
         async def is_known() -> bool:
-            return all([await node.call(_owner_id, self.slot) == target_id for node in nodes if node.is_up])
+            return all(
+                [await node.call(_get_owner_id, self.slot) == target_id for node in nodes if node.is_up]
+            )
 
         with suppress(TimeoutError):
-            await until(is_known, _NEWS_S, "the primaries know the new owner")
+            await until(is_known, _PROPAGATION_LIMIT_S, "the primaries know the new owner")
 
-    async def _wait(self, phases: Collection[Phase], what: str) -> None:
+    async def _wait_for_phase(self, phases: Collection[Phase], what: str) -> None:
+        """Wait until the migration is in one of `phases`. Raises CommandError if it fails."""
+
         async def is_reached() -> bool:
-            if self._starter.is_up:
-                are_up = self.source.is_up and self.target.is_up
-                return await self._starter.call(_has_reached, self._name, phases, are_up)
-            raise _failure("a node is down")
+            if not self._starter.is_up:
+                raise _migration_error("a node is down")
+            are_up = self.source.is_up and self.target.is_up
+            return await self._starter.call(_has_reached_phase, self._name, phases, are_up)
 
         await until(is_reached, _LIMIT_S, what)
 
@@ -121,7 +127,8 @@ async def move_atomically(
             await migration.finish(primaries)
 
 
-def _migrations_of(node: LocalNode) -> MigrationDriver:
+def _get_migration_driver(node: LocalNode) -> MigrationDriver:
+    """Update a node's time and return its `MigrationDriver`. Raises UnsupportedError for older versions."""
     node.server.state.update_time()
     if node.server.slot_migrations is None:
         raise UnsupportedError(
@@ -131,40 +138,47 @@ def _migrations_of(node: LocalNode) -> MigrationDriver:
 
 
 def _is_valkey(node: LocalNode) -> bool:
-    return bool(_migrations_of(node)) and is_valkey(node.server.state.version)
+    _get_migration_driver(node)  # This raises if the version has no atomic migration.
+    return is_valkey(node.server.state.version)
 
 
-def _start(node: LocalNode, words: list[bytes]) -> str:
-    driver = _migrations_of(node)
+def _start_migration(node: LocalNode, words: list[bytes]) -> str:
+    """Start a migration with the arguments `words`, and return its name."""
+    driver = _get_migration_driver(node)
     driver.start(words)
     job = driver.migrations.jobs[-1]
     driver.watched[job.name] = job
     return job.name
 
 
-def _hold(node: LocalNode, name: str, on: bool) -> None:
-    _migrations_of(node).hold(name, on)
+def _hold_migration(node: LocalNode, name: str, on: bool) -> None:
+    """Make a migration wait before the handover, or let it continue."""
+    _get_migration_driver(node).hold(name, on)
 
 
-def _owner_id(node: LocalNode, slot: int) -> str:
-    owner = driver_of(node).core.state.slots[slot]
+def _get_owner_id(node: LocalNode, slot: int) -> str:
+    owner = get_cluster_driver(node).core.state.slots[slot]
     return owner.node_id if owner is not None else ""
 
 
-def _has_reached(node: LocalNode, name: str, phases: Collection[Phase], are_up: bool) -> bool:
-    """Whether a migration is in one of these phases. Raises CommandError if it has failed."""
-    driver = _migrations_of(node)
+def _has_reached_phase(node: LocalNode, name: str, phases: Collection[Phase], are_up: bool) -> bool:
+    """Return whether a migration is in one of these phases. Raises CommandError if it has failed."""
+    driver = _get_migration_driver(node)
     migrations = driver.migrations
     job = driver.watched.get(name)
     if job is None:  # The node has been started again.
-        raise _failure("a node is down")
-    is_reached = job.phase in phases
-    if job.outcome in (None, Outcome.SUCCESS) if is_reached else are_up:
-        return is_reached
-    cause = (migrations.message_of(job) or migrations.state_of(job)) if is_reached else "a node is down"
+        raise _migration_error("a node is down")
+    if job.phase in phases:
+        if job.outcome in (None, Outcome.SUCCESS):
+            return True
+        cause = migrations.message_of(job) or migrations.state_of(job)
+    elif are_up:
+        return False
+    else:
+        cause = "a node is down"
     driver.cancel(name)  # A Redis node would otherwise retry forever.
-    raise _failure(cause)
+    raise _migration_error(cause)
 
 
-def _failure(cause: str) -> CommandError:
+def _migration_error(cause: str) -> CommandError:
     return CommandError(f"ERR the slot migration has failed: {cause.strip()}")

@@ -1,4 +1,4 @@
-"""The steps by which the nodes of a new cluster know each other and serve clients as soon as they start."""
+"""Starts a new cluster so that its nodes know each other and serve clients at once."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from pyredis_cluster.system import LockedFile
 
 
-def describe(node: LocalNode) -> NewNode:
-    """The addresses of a prepared node, for the nodes.conf of the others."""
+def describe_new_node(node: LocalNode) -> NewNode:
+    """Return the addresses of a prepared node, for the nodes.conf of the other nodes."""
     config = node.server.config
     settings = cluster_settings(config)
     return NewNode(
@@ -28,26 +28,30 @@ def describe(node: LocalNode) -> NewNode:
 
 
 def is_new(node: LocalNode) -> bool:
-    """Whether the nodes.conf of a prepared node is empty. If it cannot be read, the start reports that."""
-    with contextlib.suppress(OSError), _nodes_conf(node) as file:
+    """Return whether a prepared node's nodes.conf is empty.
+
+    An unreadable file is reported later, at start.
+    """
+    with contextlib.suppress(OSError), _open_nodes_conf(node) as file:
         return not file.read()
     return False
 
 
 def write_nodes_conf(node: LocalNode, text: str) -> None:
     """Write the nodes.conf of a prepared node. Raises OSError."""
-    with _nodes_conf(node) as file:
+    with _open_nodes_conf(node) as file:
         file.replace(text.encode(), sync=False)
 
 
-def _nodes_conf(node: LocalNode) -> contextlib.closing[LockedFile]:
+def _open_nodes_conf(node: LocalNode) -> contextlib.closing[LockedFile]:
     return contextlib.closing(node.server.disk.lock(node.server.config.path("cluster-config-file")))
 
 
-async def start_patiently(node: LocalNode, is_founded: bool) -> None:
-    """Start a node that suspects nobody until `lose_patience`, since the others may be yet to start.
+async def start_without_failure_detection(node: LocalNode, is_founded: bool) -> None:
+    """Start a node with failure detection turned off, because the other nodes may not have started yet.
 
-    After a start, primaries wait for news of a failover. In a cluster that has just been founded, they don't.
+    A primary normally refuses writes for a while after its start, in case it was replaced. If the cluster
+    `is_founded` just now, that delay is skipped.
     """
     await node.start()
     if (driver := node.server.cluster) is not None:
@@ -57,15 +61,15 @@ async def start_patiently(node: LocalNode, is_founded: bool) -> None:
             driver.tick()
 
 
-def lose_patience(node: LocalNode) -> None:
-    """Let the node timeout count from now."""
+def enable_failure_detection(node: LocalNode) -> None:
+    """Turn failure detection on, and count the node timeout from now."""
     if (driver := node.server.cluster) is not None:
         driver.settings.suspects_nobody = False
         node.server.clock_moved()
 
 
-def hasten(node: LocalNode) -> None:
-    """Let a node announce its state to the others now, instead of with the next ping.
+def announce_offset(node: LocalNode) -> None:
+    """Make a node announce its replication offset now, instead of with the next ping.
 
     CLUSTER SLOTS shows a replica only when its replication offset is above 0. So a primary adds a PING to the
     replication stream to raise the offset, and a replica announces its new offset.

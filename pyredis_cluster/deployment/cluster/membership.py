@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from pyredis_cluster.cluster.election import forget_elections
-from pyredis_cluster.deployment.node import LocalNode, Member, driver_of, is_replica
-from pyredis_cluster.deployment.readiness import state_of, states_of
+from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver, is_replica
+from pyredis_cluster.deployment.readiness import collect_states, read_state
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.notifier import notifier_of
 from pyredis_cluster.execution.maintenance.replacement import (
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
-_ACQUAINTED_S: Final = 30.0
+_MEET_LIMIT_S: Final = 30.0
 _STEP_S: Final = 60.0
 """The time limit for each step of replacing a node: the new node's full sync, and the failover to it."""
 _FAIL_OVER_S: Final = 6.0
@@ -34,29 +34,29 @@ _FAIL_OVER_S: Final = 6.0
 _NO_SLOTS: Final = CommandError("ERR only a primary with slots, or its replica, can be replaced")
 
 
-def id_of(node: LocalNode) -> str:
-    """The id of a cluster node. Raises RuntimeError if it is down."""
-    return driver_of(node).my_id
+def get_node_id(node: LocalNode) -> str:
+    """Return the id of a cluster node. Raises RuntimeError if it is down."""
+    return get_cluster_driver(node).my_id
 
 
 async def introduce(node: Member, others: Sequence[Member]) -> None:
     """Let a new node meet the others, and wait until it serves clients. Raises TimeoutError."""
-    await node.call(_meet, [(other.host, other.port, await other.call(_bus_port_of)) for other in others])
-    everyone = {await each.call(id_of) for each in (node, *others)}
+    await node.call(_meet, [(other.host, other.port, await other.call(_get_bus_port)) for other in others])
+    everyone = {await each.call(get_node_id) for each in (node, *others)}
 
     async def know_each_other() -> bool:
-        return all([everyone <= await each.call(_linked_ids) for each in (node, *others)])
+        return all([everyone <= await each.call(_get_linked_ids) for each in (node, *others)])
 
-    await until(know_each_other, _ACQUAINTED_S, "the nodes know each other")
-    await node.call(_serve)
+    await until(know_each_other, _MEET_LIMIT_S, "the nodes know each other")
+    await node.call(_wait_until_serving)
 
 
-def _bus_port_of(node: LocalNode) -> int:
-    return driver_of(node).settings.listen_port
+def _get_bus_port(node: LocalNode) -> int:
+    return get_cluster_driver(node).settings.listen_port
 
 
 def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
-    driver = driver_of(node)
+    driver = get_cluster_driver(node)
     # Accept writes at once. A primary refuses them for a while after a restart, since a replica may have
     # replaced it, but this node is new.
     driver.settings.writable_delay_ms = 0
@@ -64,34 +64,34 @@ def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
         driver.meet(host, port, bus_port)
 
 
-def _linked_ids(node: LocalNode) -> set[str]:
-    """The ids of `node` and of the nodes to which it has a link. Only these can get its vote."""
-    state = driver_of(node).core.state
+def _get_linked_ids(node: LocalNode) -> set[str]:
+    """Return the ids of `node` and of the nodes to which it has a link. Only these can get its vote."""
+    state = get_cluster_driver(node).core.state
     return {name for name, known in state.nodes.items() if known.link is not None or known is state.myself}
 
 
-async def _serve(node: LocalNode) -> None:
+async def _wait_until_serving(node: LocalNode) -> None:
     # While the new node was alone, it seemed to be cut off from most primaries. After a partition, such a
     # node refuses requests for a while. Skip that delay.
-    driver = driver_of(node)
+    driver = get_cluster_driver(node)
     driver.core.state.minority_ms = 0
-    await until(lambda: driver.core.ok, _ACQUAINTED_S, "the new node finds the cluster ok")
+    await until(lambda: driver.core.ok, _MEET_LIMIT_S, "the new node finds the cluster ok")
 
 
 def replicate(node: LocalNode, primary_id: str) -> None:
     """Make a node a replica, and tell the others. Raises CommandError."""
-    driver_of(node).replicate(primary_id)
-    driver_of(node).announce()
+    get_cluster_driver(node).replicate(primary_id)
+    get_cluster_driver(node).announce()
 
 
 async def allow_elections(nodes: Sequence[Member]) -> None:
-    """Skip the time that nodes wait after an election, so that the next failover can begin at once."""
+    """Cancel the waiting time after an election, so that the next failover can begin at once."""
     for node in nodes:
-        await node.look(_allow_elections)  # unlike `call`, this skips nodes that are down or stopped
+        await node.query(_allow_elections)  # unlike `call`, this skips nodes that are down or stopped
 
 
 def _allow_elections(node: LocalNode) -> None:
-    forget_elections(driver_of(node).core.state)
+    forget_elections(get_cluster_driver(node).core.state)
 
 
 async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
@@ -99,30 +99,38 @@ async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
 
     Raises CommandError, RuntimeError and TimeoutError.
     """
-    await replica.call(_take_over, force, limit_s)
+    await replica.call(_fail_over_with_retries, force, limit_s)
     await allow_elections([replica])
 
 
-async def _take_over(replica: LocalNode, force: bool, limit_s: float) -> None:
+async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: float) -> None:
+    def is_primary() -> bool:
+        return replica.is_up and not replica.is_replica
+
     attempts = max(1, round(limit_s / _FAIL_OVER_S))
-    for left in reversed(range(attempts)):
-        driver_of(replica).announce()  # The primary ignores a node that it does not know as its replica yet.
-        driver_of(replica).fail_over(force=force, takeover=False)
+    for attempts_left in reversed(range(attempts)):
+        get_cluster_driver(
+            replica
+        ).announce()  # The primary ignores a node that it does not know as its replica yet.
+        get_cluster_driver(replica).fail_over(force=force, takeover=False)
         try:
-            is_primary = lambda: replica.is_up and not replica.is_replica  # noqa: E731
             return await until(is_primary, limit_s / attempts, "the replica is a primary")
         except TimeoutError:
             # The replica gives up if the votes come too late, as on a busy machine: try again.
-            if not left:
+            if not attempts_left:
                 raise
     return None
 
 
-async def forget(node_id: str, nodes: Sequence[Member]) -> None:
+async def forget_node(node_id: str, nodes: Sequence[Member]) -> None:
     """Wait until no running node in `nodes` assigns slots to `node_id`, then make them all forget it."""
 
     async def is_unused() -> bool:
-        return not any(any(state.view.get(node_id, ("", b""))[1]) for state in await states_of(nodes))
+        for state in await collect_states(nodes):
+            _, slot_bitmap = state.view.get(node_id, ("", b""))
+            if any(slot_bitmap):
+                return False
+        return True
 
     await until(is_unused, _STEP_S, "all nodes know the new owner of the slots")
     for node in nodes:
@@ -131,8 +139,8 @@ async def forget(node_id: str, nodes: Sequence[Member]) -> None:
 
 
 def _forget(node: LocalNode, node_id: str) -> None:
-    if driver_of(node).core.state.lookup(node_id) is not None:
-        driver_of(node).forget(node_id)
+    if get_cluster_driver(node).core.state.lookup(node_id) is not None:
+        get_cluster_driver(node).forget(node_id)
 
 
 async def replace_standalone(node: LocalNode, schedule: Schedule) -> int:
@@ -142,7 +150,7 @@ async def replace_standalone(node: LocalNode, schedule: Schedule) -> int:
     and RuntimeError if it stops meanwhile.
     """
     server = node.server
-    return await _result_of(server, lambda done: replace_endpoint(server.state, schedule, done))
+    return await _await_callback(server, lambda done: replace_endpoint(server.state, schedule, done))
 
 
 async def replace_in_cluster(
@@ -157,25 +165,25 @@ async def replace_in_cluster(
     try:
         others = [node for node in nodes if node is not old]
         new = await add_node()
-        await new.call(_copy_data, owner_id)
+        await new.call(_sync_with_primary, owner_id)
         if old_id == owner_id:
             await _hand_over(old, new, schedule.pause_ms)
-        await forget(old_id, [new, *others])
-        closed = await old.call(_drain, schedule.grace_s)
+        await forget_node(old_id, [new, *others])
+        closed = await old.call(_drain_clients, schedule.grace_s)
     finally:
-        await old.look(_end_replacement)
+        await old.query(_end_replacement)
     await old.call(LocalNode.kill)
     return new, closed
 
 
 def require_notifications(node: LocalNode) -> None:
-    """Raise CommandError unless the node sends maintenance notifications."""
-    notifier_of(driver_of(node).server_state)
+    """Raise CommandError if the node does not send maintenance notifications."""
+    notifier_of(get_cluster_driver(node).server_state)
 
 
 def _begin_replacement(node: LocalNode) -> tuple[str, str]:
-    """Returns the id of the node, and that of its primary, or its own again."""
-    myself = driver_of(node).core.state.myself
+    """Mark a node as being replaced. Return its id, and the id of its shard's primary."""
+    myself = get_cluster_driver(node).core.state.myself
     if not myself.slot_owner.slot_count:
         raise _NO_SLOTS
     if node.server.state.maintenance is not None:
@@ -188,47 +196,52 @@ def _end_replacement(node: LocalNode) -> None:
         notifier.is_replacing = False
 
 
-async def _copy_data(node: LocalNode, primary_id: str) -> None:
+async def _sync_with_primary(node: LocalNode, primary_id: str) -> None:
+    """Make a node a replica of `primary_id`, and wait until it has the data."""
     replicate(node, primary_id)
-    await until(lambda: state_of(node).is_serving, _STEP_S, "the new node has the data")
-    driver_of(node).announce()
+    await until(lambda: read_state(node).is_serving, _STEP_S, "the new node has the data")
+    get_cluster_driver(node).announce()
 
 
 async def _hand_over(old: Member, new: Member, pause_ms: int) -> None:
     """Announce that all slots of `old` move, pause its writes, and fail over to its replica `new`."""
-    slots = await old.call(_begin_move)
+    slots = await old.call(_announce_move)
     try:
         await old.call(_pause_writes, pause_ms)
         await promote(new, force=False, limit_s=_STEP_S)
         await until(lambda: old.call(is_replica), _STEP_S, "the old node is a replica")
     finally:
         if old.is_up:
-            await old.call(_end_move, slots)
+            await old.call(_announce_move_end, slots)
 
 
-def _begin_move(node: LocalNode) -> int:
-    driver = driver_of(node)
+def _announce_move(node: LocalNode) -> int:
+    """Notify clients that the node's slots are about to move, and return the slots as a bit mask."""
+    driver = get_cluster_driver(node)
     slots = driver.core.state.myself.slot_bits()
     if driver.maintenance is not None:
         node.server.work(driver.maintenance.begin_move, (slots,))
     return slots
 
 
-def _end_move(node: LocalNode, slots: int) -> None:
-    if (maintenance := driver_of(node).maintenance) is not None:
+def _announce_move_end(node: LocalNode, slots: int) -> None:
+    if (maintenance := get_cluster_driver(node).maintenance) is not None:
         node.server.work(maintenance.end_move, (slots,))
 
 
 async def _pause_writes(node: LocalNode, pause_ms: int) -> None:
-    await _result_of(node.server, lambda done: pause_writes(node.server.state, pause_ms, lambda: done(0)))
+    await _await_callback(
+        node.server, lambda done: pause_writes(node.server.state, pause_ms, lambda: done(0))
+    )
 
 
-async def _drain(node: LocalNode, grace_s: int) -> int:
-    state = driver_of(node).server_state
-    return await _result_of(node.server, lambda done: drain(state, grace_s, done))
+async def _drain_clients(node: LocalNode, grace_s: int) -> int:
+    """Give clients `grace_s` seconds to leave, close the remaining connections, and return their number."""
+    state = get_cluster_driver(node).server_state
+    return await _await_callback(node.server, lambda done: drain(state, grace_s, done))
 
 
-async def _result_of(server: Server, begin: Callable[[Callable[[int], None]], object]) -> int:
+async def _await_callback(server: Server, begin: Callable[[Callable[[int], None]], object]) -> int:
     """Call `begin(callback)` to start an operation, and return the result that is passed to the callback.
 
     Raises RuntimeError if the server stops first.

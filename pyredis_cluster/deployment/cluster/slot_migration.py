@@ -7,43 +7,52 @@ import math
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Generic, TypeVar
 
-from pyredis_cluster.deployment.cluster.membership import id_of
+from pyredis_cluster.deployment.cluster.membership import get_node_id
 from pyredis_cluster.deployment.local_client import LocalClient
-from pyredis_cluster.deployment.node import LocalNode, Member, driver_of
+from pyredis_cluster.deployment.node import LocalNode, Member, get_cluster_driver
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import MissingError
 
 _MemberT = TypeVar("_MemberT", bound=Member)
 
 
-async def owner_of(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
-    """The one of these running primaries that owns a slot. Raises MissingError if none does."""
-    epochs = {node: epoch for node in primaries if (epoch := await node.call(_claim, slot)) is not None}
+async def find_slot_owner(slot: int, primaries: Iterable[_MemberT]) -> _MemberT:
+    """Return the primary that owns a slot. Raises MissingError if none of `primaries` does."""
+    epochs = {
+        node: epoch for node in primaries if (epoch := await node.call(_get_epoch_if_owner, slot)) is not None
+    }
     if not epochs:
         raise MissingError(f"no running node owns slot {slot}")
     # After a partition, two nodes may claim the slot for a while: the one with the newer epoch counts.
     return max(epochs, key=epochs.__getitem__)
 
 
-def _claim(node: LocalNode, slot: int) -> int | None:
-    state = driver_of(node).core.state
+def _get_epoch_if_owner(node: LocalNode, slot: int) -> int | None:
+    """Return the node's config epoch if it claims the slot, or else None."""
+    state = get_cluster_driver(node).core.state
     return state.myself.config_epoch if state.slots[slot] is state.myself else None
 
 
-async def begun_target(slot: int, owner: Member, primaries: Iterable[_MemberT]) -> _MemberT | None:
-    """The primary to which a slot of `owner` is migrating; None if there is none, or if it is down."""
-    target_id = await owner.call(_target_id, slot)
-    return next(iter([node for node in primaries if target_id and await node.call(id_of) == target_id]), None)
+async def find_migration_target(slot: int, owner: Member, primaries: Iterable[_MemberT]) -> _MemberT | None:
+    """Return the primary to which `owner` is migrating a slot, or None if there is none or it is down."""
+    target_id = await owner.call(_get_target_id, slot)
+    if not target_id:
+        return None
+    targets = [node for node in primaries if await node.call(get_node_id) == target_id]
+    return targets[0] if targets else None
 
 
-def _target_id(node: LocalNode, slot: int) -> str:
-    target = driver_of(node).core.state.migrating_to.get(slot)
+def _get_target_id(node: LocalNode, slot: int) -> str:
+    target = get_cluster_driver(node).core.state.migrating_to.get(slot)
     return target.node_id if target is not None else ""
 
 
 @contextlib.asynccontextmanager
-async def standing_still(node: Member) -> AsyncIterator[None]:
-    """A context in which a node serves nobody between calls. One in this process cannot do so anyway."""
+async def stall_clients(node: Member) -> AsyncIterator[None]:
+    """Keep a node from serving clients while the block runs.
+
+    A node in this process needs no stall, because it cannot run between two calls anyway.
+    """
     if isinstance(node, LocalNode):
         yield
         return
@@ -74,11 +83,11 @@ class MigrationSteps(Generic[_MemberT]):
 
     async def begin(self) -> None:
         """Mark the slot as importing at the target and as migrating at the source. Raises CommandError."""
-        await self.target.call(_set_slot, self.slot, "IMPORTING", await self.source.call(id_of))
-        await self.source.call(_set_slot, self.slot, "MIGRATING", await self.target.call(id_of))
+        await self.target.call(_set_slot, self.slot, "IMPORTING", await self.source.call(get_node_id))
+        await self.source.call(_set_slot, self.slot, "MIGRATING", await self.target.call(get_node_id))
 
     def open(self) -> None:
-        """Do what `begin` does, for nodes in this process."""
+        """Run `begin` synchronously, for nodes in this process."""
         at_once(self.begin())
 
     async def move_keys(self, part: float = 1.0) -> list[bytes]:
@@ -87,23 +96,23 @@ class MigrationSteps(Generic[_MemberT]):
         `part` is the share of the source's remaining keys to move in each database, from 0 to 1. Returns
         the moved keys. Raises `redis.ResponseError` and `redis.ConnectionError`.
         """
-        chosen = await self.source.call(_keys_in_slot, self.slot, part)
+        chosen = await self.source.call(_choose_keys_in_slot, self.slot, part)
         for index, keys in chosen.items():
             await self._transfer(keys, index)
         return [key for keys in chosen.values() for key in keys]
 
     async def move_key(self, key: bytes) -> None:
         """Move one key of the slot, if it exists. Raises the errors of `move_keys`."""
-        for index, keys in (await self.source.call(_keys_in_slot, self.slot, 1.0)).items():
+        for index, keys in (await self.source.call(_choose_keys_in_slot, self.slot, 1.0)).items():
             if key in keys:
                 await self._transfer([key], index)
 
     async def _transfer(self, keys: list[bytes], index: int) -> None:
-        async with standing_still(self.source):
+        async with stall_clients(self.source):
             for key in keys:
-                if (dumped := await self.source.call(_dump, index, key)) is not None:
-                    await self.target.call(_run_in, index, ("RESTORE-ASKING", key, *dumped))
-                    await self.source.call(_run_in, index, ("DEL", key))
+                if (dumped := await self.source.call(_dump_key, index, key)) is not None:
+                    await self.target.call(_run_in_database, index, ("RESTORE-ASKING", key, *dumped))
+                    await self.source.call(_run_in_database, index, ("DEL", key))
 
     async def finish(self, primaries: Iterable[_MemberT] = ()) -> None:
         """Move the remaining keys, and make the target the owner of the slot.
@@ -113,14 +122,14 @@ class MigrationSteps(Generic[_MemberT]):
         """
         while await self.move_keys():
             pass
-        target_id = await self.target.call(id_of)
+        target_id = await self.target.call(get_node_id)
         for node in (self.target, self.source, *primaries):
             await node.call(_set_slot, self.slot, "NODE", target_id)
 
 
 def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
     """Do what CLUSTER SETSLOT does. A Valkey primary passes that on to its replicas."""
-    server, driver = node.server, driver_of(node)
+    server, driver = node.server, get_cluster_driver(node)
     steps = {
         "IMPORTING": driver.mark_importing,
         "MIGRATING": driver.mark_migrating,
@@ -132,8 +141,8 @@ def _set_slot(node: LocalNode, slot: int, action: str, node_id: str) -> None:
         server.work(server.state.replicas.replicate, (request,))
 
 
-def _keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[bytes]]:
-    """The first `part` of the keys of a slot, in each database that has some."""
+def _choose_keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[bytes]]:
+    """Return the first `part` (0 to 1) of a slot's sorted keys, by database."""
     chosen = {}
     for database in node.server.state.keyspace.databases:
         count = database.count_keys_in_slot(slot)
@@ -142,33 +151,36 @@ def _keys_in_slot(node: LocalNode, slot: int, part: float) -> dict[int, list[byt
     return chosen
 
 
-def _dump(node: LocalNode, index: int, key: bytes) -> tuple[int, bytes] | None:
-    """The TTL and the value of a key, as RESTORE takes them. None if it has expired."""
+def _dump_key(node: LocalNode, index: int, key: bytes) -> tuple[int, bytes] | None:
+    """Return the TTL and the payload of a key as arguments for RESTORE, or None if the key has expired."""
     if node.server.state.keyspace.databases[index].peek(key) is None:
         return None
-    ttl_ms, payload = (_run_in(node, index, (name, key)) for name in ("PTTL", "DUMP"))
-    return 0 if ttl_ms == -1 else max(ttl_ms, 1), payload
+    ttl_ms = _run_in_database(node, index, ("PTTL", key))
+    payload = _run_in_database(node, index, ("DUMP", key))
+    if ttl_ms == -1:
+        return 0, payload
+    return max(ttl_ms, 1), payload
 
 
-def _run_in(node: LocalNode, index: int, request: Sequence[str | bytes | int]) -> Any:
+def _run_in_database(node: LocalNode, index: int, request: Sequence[str | bytes | int]) -> Any:
     with LocalClient(node.server) as client:
-        if node.server.owns_process:  # See `standing_still`.
+        if node.server.owns_process:  # See `stall_clients`.
             client.ignore_stall()
         if index:
             client.run("SELECT", index)
         return client.run(*request)
 
 
-async def whole_owner(
+async def settle_slot_owner(
     slot: int, to: _MemberT, primaries: Sequence[_MemberT], steps: type[MigrationSteps[_MemberT]]
 ) -> _MemberT:
-    """The primary that has all keys of a slot which is about to move to `to`. Raises MissingError.
+    """Return the primary from which a slot is to be moved to `to`. Raises MissingError.
 
     If the slot is migrating to a third primary, that migration is finished first by `steps`, because clients
     would otherwise no longer find the keys that the third primary has already.
     """
-    owner = await owner_of(slot, primaries)
-    target = await begun_target(slot, owner, primaries)
+    owner = await find_slot_owner(slot, primaries)
+    target = await find_migration_target(slot, owner, primaries)
     if target is None or target is to:
         return owner
     await steps(slot, owner, target).finish(primaries)

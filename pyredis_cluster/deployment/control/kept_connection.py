@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class KeptConnection:
-    """The connection of `session`, a client of `server`. Until `release`, it outlives a kill of that server.
+    """Keeps the connection of `session` open if `server` is killed, until `release` is called.
 
     Both servers must allow faults.
     """
@@ -27,9 +27,10 @@ class KeptConnection:
         self._session = session
         self._kept: tuple[ClientConnection, FaultyConnection] | None = None
         self._pending: list[list[bytes]] = []
-        server.stopping.on_kill.append(self._keep)
+        server.stopping.on_kill.append(self._detach_from_server)
 
-    def _keep(self) -> None:
+    def _detach_from_server(self) -> None:
+        """Detach the connection from the server that is being killed, and save its pending requests."""
         connection = self._session.connection
         if self._session.is_closing or not isinstance(connection, ClientConnection):
             return
@@ -41,11 +42,11 @@ class KeptConnection:
         self._kept = connection, faulty
 
     def release(self, successor: Server | None, reply: Reply) -> None:
-        """If the server was killed, make the client one of `successor`, and send it `reply` from there.
+        """If the server was killed, attach the client to `successor`, and send it `reply` from there.
 
         It keeps its protocol, user, name and database. Without a successor or a reply, it is disconnected.
         """
-        self._server.stopping.on_kill.remove(self._keep)
+        self._server.stopping.on_kill.remove(self._detach_from_server)
         if self._kept is None:
             return
         connection, faulty = self._kept
@@ -64,6 +65,7 @@ class KeptConnection:
 
 
 def _copy_settings(old: Session, new: Session) -> None:
+    """Copy the protocol, name, READONLY flag, database and user of a session to its successor."""
     server = new.server
     new.resp, new.name, new.is_readonly = old.resp, old.name, old.is_readonly
     new.call.db = server.keyspace.databases[old.call.db.index]

@@ -19,35 +19,45 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.maintenance.replacement import Schedule
 
 _FAIL_OVER_S = 60.0
-_IN_STEPS = ("add", "fail_over", "migrate", "remove", "replace")
+_CANCELLED_BY_RESET = ("add", "fail_over", "migrate", "remove", "replace")
 """The operations whose later steps would change the nodes after a reset."""
 
 
 class Operations:
-    """Has a method for each `Operation`, which returns the reply, or None for OK."""
+    """Runs the operations of FAULT.
+
+    Each has a method `_<operation>`, which returns the reply or None for OK.
+    """
 
     def __init__(self, deployment: Deployment[Any]) -> None:
         self._deployment = deployment
         self._snapshots: dict[bytes, object] = {}
-        self._starting_all = asyncio.Lock()
+        self._restart_lock = asyncio.Lock()
 
     async def perform(self, operation: Operation, arguments: Sequence[object]) -> Any:
         """Carry out an operation. Raises CommandError; any other exception is a bug."""
         try:
             work = getattr(self, f"_{operation}")(*arguments)
-            return await (self._deployment.until_reset(work) if operation in _IN_STEPS else work)
+            return await (
+                self._deployment.run_unless_reset(work) if operation in _CANCELLED_BY_RESET else work
+            )
         except StartError as error:
             raise CommandError(
                 f"ERR a node cannot be started: {' '.join(str(error).split()) or 'see its log'}"
             ) from None
         except (MissingError, UnsupportedError, hiredis.ReplyError) as error:
-            prefix = "cannot migrate: " * (operation == "migrate")
+            prefix = "cannot migrate: " if operation == "migrate" else ""
             raise CommandError(f"ERR {prefix}{str(error).removeprefix('ERR ')}") from None
         except (StateError, OSError) as error:
             raise CommandError(f"ERR {error}") from None
 
-    def _node(self, port: int, *, is_up: bool | None = True) -> Member:
-        """The node on a port, which must be up, be down, or with None either."""
+    def _find_node(self, port: int, *, is_up: bool | None = True) -> Member:
+        """Return the node on a port.
+
+        Raises MissingError if there is none, or if it is not in the state `is_up`.
+
+        With `is_up=None`, the node may be up or down.
+        """
         for node in self._deployment.nodes:
             if node.port == port:
                 if is_up not in (None, node.is_up):
@@ -57,13 +67,13 @@ class Operations:
         raise MissingError(f"there is no node on port {port} in this deployment")
 
     async def _kill(self, port: int) -> None:
-        await self._node(port).call(LocalNode.kill)
+        await self._find_node(port).call(LocalNode.kill)
 
     async def _stop(self, port: int, save: bool | None) -> None:
-        await self._node(port).call(stop, save)
+        await self._find_node(port).call(stop, save)
 
     async def _start(self, port: int) -> None:
-        await self._node(port, is_up=False).call(LocalNode.start)
+        await self._find_node(port, is_up=False).call(LocalNode.start)
         await self._deployment.move_endpoint()
 
     async def _kill_and_start(self, port: int) -> None:
@@ -71,52 +81,57 @@ class Operations:
         await self._start(port)
 
     async def _restart(self, port: int) -> None:
-        await self._node(port, is_up=None).call(LocalNode.restart)
+        await self._find_node(port, is_up=None).call(LocalNode.restart)
         await self._deployment.move_endpoint()
 
     async def _pause(self, port: int, duration_ms: float) -> None:
-        await self._node(port).call(LocalNode.pause, duration_ms / 1000)
+        await self._find_node(port).call(LocalNode.pause, duration_ms / 1000)
 
     async def _resume(self, port: int) -> None:
-        await self._node(port).call(LocalNode.resume)
+        await self._find_node(port).call(LocalNode.resume)
 
     async def _replace(self, port: int, schedule: Schedule) -> dict[bytes, int]:
-        successor, closed = await self._deployment.replace_node(self._node(port), schedule)
+        successor, closed = await self._deployment.replace_node(self._find_node(port), schedule)
         return replacement_reply(successor.port, closed)
 
     async def _add(self, primary_port: int) -> int:
-        node: Member = await self._deployment.add_node(self._node(primary_port) if primary_port else None)
+        node: Member = await self._deployment.add_node(
+            self._find_node(primary_port) if primary_port else None
+        )
         return node.port
 
     async def _remove(self, port: int) -> None:
-        await self._deployment.remove_node(self._node(port, is_up=None))
+        await self._deployment.remove_node(self._find_node(port, is_up=None))
 
     async def _fail_over(self, port: int, force: bool) -> None:
         await self._deployment.fail_over(
-            self._node(port) if port else None, force=force, limit_s=_FAIL_OVER_S
+            self._find_node(port) if port else None, force=force, limit_s=_FAIL_OVER_S
         )
 
     async def _partition(self, ports: Sequence[int], other_ports: Sequence[int], one_way: bool) -> None:
-        some = list(map(self._node, ports))
-        others = list(map(self._node, other_ports)) or self._deployment.running
+        some = list(map(self._find_node, ports))
+        others = list(map(self._find_node, other_ports)) or self._deployment.running
         await self._deployment.partition(some, [node for node in others if node not in some], one_way=one_way)
 
     async def _heal(self) -> int:
         return await self._deployment.heal()
 
-    def _clock(self) -> Clock:
+    def _require_clock(self) -> Clock:
         if self._deployment.node_host.clock is None:
             raise UnsupportedError("with --processes, the time of the nodes cannot be moved")
         return self._deployment.node_host.clock
 
     async def _advance(self, duration_ms: int) -> None:
-        await self._clock().advance(duration_ms / 1000)
+        await self._require_clock().advance(duration_ms / 1000)
 
     async def _freeze(self, on: bool) -> None:
-        (self._clock().freeze if on else self._clock().unfreeze)()
+        if on:
+            self._require_clock().freeze()
+        else:
+            self._require_clock().unfreeze()
 
     async def _reset(self) -> None:
-        async with self._starting_all:
+        async with self._restart_lock:
             timeline = self._deployment.node_host.timeline
             if timeline.events and not self._deployment.node_host.is_kept:
                 timeline.add("all nodes", "reset")
@@ -128,22 +143,27 @@ class Operations:
     async def _restore(self, name: bytes) -> None:
         if name not in self._snapshots:
             raise MissingError("there is no snapshot of that name")
-        async with self._starting_all:
+        async with self._restart_lock:
             await self._deployment.restore(self._snapshots[name])
 
     async def _wait(self, limit_ms: int) -> None:
         await self._deployment.wait_ready(limit_ms / 1000)
 
     async def _migrate(self, slots: range, port: int, part: float | None, atomic: bool) -> int:
-        """Move slots, or only `part` of their keys, to the primary on `port`, or with 0 to the next one."""
-        from pyredis_cluster.deployment.cluster.slot_migration import owner_of
+        """Move slots, or only `part` of their keys, to the primary on `port`, and return the target's port.
+
+        If `port` is 0, the target is chosen by `Clustered.next_owner`.
+        """
+        from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
         from pyredis_cluster.deployment.shapes.clustered import Clustered
 
         cluster = self._deployment
         if not isinstance(cluster, Clustered):
             raise MissingError("there is no other primary")
         primaries = await cluster.primaries()
-        owners = [await owner_of(slot, primaries) for slot in slots]  # Check all before any of them moves.
+        owners = [
+            await find_slot_owner(slot, primaries) for slot in slots
+        ]  # Check all before any of them moves.
         target: Member | None = next((each for each in primaries if each.port == port), None)
         if port and target is None:
             raise MissingError(f"no primary runs on port {port}")
@@ -161,10 +181,10 @@ class Operations:
 
     async def _events(self, has_fields: bool) -> list[object]:
         events = self._deployment.node_host.timeline.events
-        return [_as_map(event) if has_fields else str(event).encode() for event in events]
+        return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
 
 
-def _as_map(event: Event) -> dict[bytes, object]:
+def _event_to_map(event: Event) -> dict[bytes, object]:
     fields = {name.encode(): it.encode() if isinstance(it, str) else it for name, it in event.fields.items()}
     return {
         b"time-ms": round(1000 * event.time_s),

@@ -1,4 +1,4 @@
-"""Takes the requests of FAULT on the nodes of this process, and replies when the deployment has acted."""
+"""Receives the FAULT requests of the nodes in this process, and replies when the operation is complete."""
 
 from __future__ import annotations
 
@@ -17,8 +17,12 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.clients.client import Client
 
 
-class Requests(Control):
-    """`perform` is `Operations.perform`, here or in another process. `nodes` returns those of this one."""
+class ControlRequests(Control):
+    """Passes FAULT operations to the deployment, and returns their replies to the clients.
+
+    `perform` calls `Operations.perform`, in this process or in another. `nodes` returns the nodes of this
+    process.
+    """
 
     def __init__(
         self,
@@ -34,7 +38,7 @@ class Requests(Control):
         """The operations that are under way."""
 
     def perform(self, operation: Operation, arguments: Sequence[object]) -> Reply:
-        return at_once(self._reply(operation, arguments))
+        return at_once(self._run_operation(operation, arguments))
 
     def begin(
         self,
@@ -43,9 +47,9 @@ class Requests(Control):
         arguments: Sequence[object],
         done: Callable[[Reply], object],
     ) -> None:
-        release = self._keep(asking) if operation in ("reset", "restore") else None
+        release = self._keep_connected(asking) if operation in ("reset", "restore") else None
 
-        def finished(task: asyncio.Task[Reply]) -> None:
+        def send_reply(task: asyncio.Task[Reply]) -> None:
             self.tasks.discard(task)
             if task.cancelled():
                 return
@@ -57,19 +61,20 @@ class Requests(Control):
                     release(reply)
                 done(reply)
 
-        task = asyncio.ensure_future(self._reply(operation, arguments))
+        task = asyncio.ensure_future(self._run_operation(operation, arguments))
         self.tasks.add(task)
-        task.add_done_callback(finished)
+        task.add_done_callback(send_reply)
 
-    async def _reply(self, operation: Operation, arguments: Sequence[object]) -> Reply:
+    async def _run_operation(self, operation: Operation, arguments: Sequence[object]) -> Reply:
+        """Run an operation, and return its result or its CommandError as a reply."""
         try:
             result = await self._perform(operation, arguments)
         except CommandError as error:
             return error.drop_frames()
         return OK if result is None else result
 
-    def _keep(self, asking: Client) -> Callable[[Reply], None]:
-        """Keep a client connected while its server starts again. Returns the function that replies then."""
+    def _keep_connected(self, asking: Client) -> Callable[[Reply], None]:
+        """Keep a client connected while its server restarts. Return a function that sends it the reply."""
         from pyredis_cluster.deployment.control.kept_connection import KeptConnection
 
         assert isinstance(asking, Session)
@@ -84,6 +89,6 @@ class Requests(Control):
         return release
 
     def cancel(self) -> None:
-        """End all operations without a reply, because the nodes end."""
+        """Cancel all running operations without a reply. Call this when the nodes are stopped."""
         for task in self.tasks:
             task.cancel()

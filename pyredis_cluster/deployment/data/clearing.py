@@ -13,16 +13,16 @@ if TYPE_CHECKING:
 
 
 def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[Server], None]) -> None:
-    """Call `reset_data`, and reset scripts, users and statistics, and the directives to `settings`."""
+    """Reset a server's directives to `settings`, its scripts, users and statistics, and call `reset_data`."""
     config, state = server.config, server.state
-    settings = _with_role(settings, server)
+    settings = _add_current_role(settings, server)
     if config.values != settings:
         for name, value in settings.items():
             if config.value(name) != value:
                 config.put(name, value)
     state.users.restore()
     if state.scripting is not None:
-        _run(server, [("SCRIPT", "FLUSH")])
+        _run_requests(server, [("SCRIPT", "FLUSH")])
     if not config.is_sentinel:
         reset_data(server)
     server.close_node_clients()
@@ -31,32 +31,33 @@ def clear(server: Server, settings: Mapping[str, object], reset_data: Callable[[
 
 
 def was_used(server: Server, settings: Mapping[str, object]) -> bool:
-    """Whether a server has had clients or commands since `clear`, which zeroes its statistics."""
+    """Return whether a server has had clients or commands since `clear`, which zeroes its statistics."""
     state, statistics = server.state, server.state.statistics
     return bool(
         statistics.connections_received
         or statistics.net_input_bytes
         or statistics.total_error_replies
         or state.table.total_calls()
-        or server.config.values != _with_role(settings, server)
+        or server.config.values != _add_current_role(settings, server)
     )
 
 
-def _with_role(settings: Mapping[str, object], server: Server) -> Mapping[str, object]:
+def _add_current_role(settings: Mapping[str, object], server: Server) -> Mapping[str, object]:
+    """Return `settings` with the server's current `replicaof`, because clearing does not change roles."""
     return {**settings, "replicaof": server.config.value("replicaof")}
 
 
 def delete_data(server: Server) -> None:
-    """On a primary, delete keys and functions by commands, which replicas and the AOF get, too."""
+    """Delete all keys and functions of a primary. Commands are used, so that replicas and the AOF follow."""
     if server.replication_roles.primary is not None:
         return
     requests = [*server.state.modules.clearing_requests(), [b"FLUSHALL", b"SYNC"]]
     if server.state.function_libraries:
         requests.append([b"FUNCTION", b"FLUSH"])
-    _run(server, requests)
+    _run_requests(server, requests)
 
 
-def _run(server: Server, requests: Sequence[Sequence[str | bytes]]) -> None:
+def _run_requests(server: Server, requests: Sequence[Sequence[str | bytes]]) -> None:
     with LocalClient(server) as client:
         for request in requests:
             client.run(*request)

@@ -23,7 +23,7 @@ _CLEARED: Final = """
     acl|deluser acl|log acl|setuser bgsave config|resetstat config|set commandlog hotkeys latency save slowlog
 """
 _SHOWN_IN_STATE: Final = "client|pause client|unpause fault sentinel|is-master-down-by-addr"
-"""If one of these has a lasting effect, `_values_of` or the roles show it."""
+"""If one of these has a lasting effect, `_read_lasting_values` or the roles show it."""
 _HARMLESS: Final = frozenset(f"{_READ_ONLY} {_ON_CONNECTIONS} {_CLEARED} {_SHOWN_IN_STATE}".split())
 """A name without `|` includes all subcommands."""
 _LASTING_DIRECTIVES: Final = re.compile(
@@ -33,29 +33,32 @@ _LASTING_DIRECTIVES: Final = re.compile(
 
 
 class LastingState:
-    """The lasting state of a new server."""
+    """Records the state of a new server that clearing cannot undo, to detect later changes to it."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
-        self._values = _values_of(server)
+        self._values = _read_lasting_values(server)
         self._has_changed = False
         self._save_count = server.persistence.save_count
         for name in filter(_LASTING_DIRECTIVES.search, server.config.values):
-            server.config.on_change(name, self._directive_changed)
+            server.config.on_change(name, self._mark_changed)
 
-    def _directive_changed(self) -> None:
+    def _mark_changed(self) -> None:
         self._has_changed = True
 
     def has_saved(self, server: Server) -> bool:
-        """Whether `server` may have written its RDB file since it was new."""
+        """Return whether `server` may have written its RDB file since this state was recorded."""
         return server is not self._server or server.persistence.save_count != self._save_count
 
-    def is_that_of(self, server: Server) -> bool:
-        """Whether `server` is the same one, and clearing would make it like a new one."""
-        return server is self._server and not self._has_changed and _values_of(server) == self._values
+    def matches(self, server: Server) -> bool:
+        """Return whether `server` is still the recorded server, and its lasting state is unchanged."""
+        return (
+            server is self._server and not self._has_changed and _read_lasting_values(server) == self._values
+        )
 
 
-def _values_of(server: Server) -> list[object]:
+def _read_lasting_values(server: Server) -> list[object]:
+    """Return the values that must be unchanged for a reset without a restart."""
     called = server.state.table.called_administrative()
     found: list[object] = [
         {name for name in called - _HARMLESS if name.partition("|")[0] not in _HARMLESS},

@@ -16,7 +16,7 @@ class Extent(NamedTuple):
 
 
 class Shelf:
-    """Stores each distinct value once. Use it in one thread at a time. All methods raise OSError."""
+    """A temporary file that stores each distinct value once. Not thread-safe. All methods raise OSError."""
 
     def __init__(self) -> None:
         self._file = tempfile.TemporaryFile(prefix="pyredis-cluster-", buffering=0)  # noqa: SIM115

@@ -54,28 +54,29 @@ class ClusterSnapshot:
     data: tuple[Data | None, ...]
 
     def nodes_conf_at(self, ports: Sequence[int]) -> list[str]:
-        """The text of each nodes.conf, with these ports instead of those in the snapshot."""
+        """Return the text of each nodes.conf, with the snapshot's ports replaced by `ports`."""
         new = dict(zip(self.ports, ports, strict=True))
 
-        def moved(match: re.Match[str]) -> str:
+        def replace_ports(match: re.Match[str]) -> str:
             port = new.get(int(match[1]), int(match[1]))
             bus_offset = int(match[2]) - int(match[1])
             return f":{port}@{port + bus_offset},"
 
-        return [re.sub(r":(\d+)@(\d+),", moved, text) for text in self.nodes_conf]
+        return [re.sub(r":(\d+)@(\d+),", replace_ports, text) for text in self.nodes_conf]
 
 
 def has_same_owners(text: str, other: str) -> bool:
-    """Whether two nodes.conf files have the same nodes, roles and slots, migrating slots included."""
-    return _owners(text) == _owners(other)
+    """Return whether two nodes.conf files have the same nodes, roles and slots, migrating slots included."""
+    return _parse_owners(text) == _parse_owners(other)
 
 
-def _owners(text: str) -> set[tuple[str, ...]]:
+def _parse_owners(text: str) -> set[tuple[str, ...]]:
+    """Return the id, flags, primary and slots of each node in a nodes.conf."""
     lines = [line.split() for line in text.splitlines() if not line.startswith("vars ")]
     return {(line[0], line[2], line[3], *line[8:]) for line in lines}
 
 
-def take(server: Server) -> Data:
+def take_snapshot(server: Server) -> Data:
     """Copy the data of a server, without the hidden keys of an unfinished atomic slot migration.
 
     O(data), some microseconds for each key.
@@ -91,7 +92,8 @@ def take(server: Server) -> Data:
             expires_ms = database.expires.get(key, 0)
             if (expires_ms and expires_ms <= now_ms) or (hidden is not None and hidden.hides(key)):
                 continue
-            entries.append((key, _payload(value), expires_ms and expires_ms - now_ms))
+            ttl_ms = expires_ms - now_ms if expires_ms else 0
+            entries.append((key, _dump_value(value), ttl_ms))
             if value.has_field_times and (timed := cast("TimedHash", value)).is_live:
                 timed_hashes[number, key] = timed.shifted(-now_ms)
         if entries:
@@ -100,13 +102,13 @@ def take(server: Server) -> Data:
     return Data(databases, tuple(state.function_libraries), timed_hashes, state.modules.restoring_requests())
 
 
-def scripts_of(server: Server) -> set[bytes]:
-    """The sources in a server's script cache."""
+def get_cached_scripts(server: Server) -> set[bytes]:
+    """Return the source code of the scripts in a server's script cache."""
     engine: Any = server.state.scripting
     return {code.source for code in engine.scripts.known.values()} if engine else set()
 
 
-def put_back(server: Server, data: Data) -> None:
+def restore_snapshot(server: Server, data: Data) -> None:
     """Replace all data of a server with `data`. Its replicas and its append-only file get the change, too.
 
     Raises RuntimeError for a replica, and for a database number that the server does not have.
@@ -116,7 +118,7 @@ def put_back(server: Server, data: Data) -> None:
     server.state.update_time()
     now_ms = server.state.keyspace.now_ms
     requests = server.state.modules.clearing_requests()
-    requests += _requests(data, now_ms, has_functions=bool(server.state.function_libraries))
+    requests += _make_restore_requests(data, now_ms, has_functions=bool(server.state.function_libraries))
     apply_unchecked(server, requests)
 
 
@@ -139,7 +141,8 @@ def apply_unchecked(server: Server, requests: list[list[bytes]]) -> None:
         raise StateError(failures[0])
 
 
-def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:
+def _make_restore_requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[bytes]]:
+    """Yield the requests that replace all data of a server with `data`."""
     yield [b"FLUSHALL", b"SYNC"]
     if has_functions:
         yield [b"FUNCTION", b"FLUSH"]
@@ -150,11 +153,11 @@ def _requests(data: Data, now_ms: int, *, has_functions: bool) -> Iterator[list[
         yield [b"SELECT", b"%d" % number]
         for key, payload, left_ms in entries:
             if timed := data.timed_hashes.get((number, key)):
-                payload = _payload(timed.shifted(now_ms))
+                payload = _dump_value(timed.shifted(now_ms))
             yield [b"RESTORE", key, b"%d" % left_ms, payload]
 
 
-def _payload(value: Value) -> bytes:
+def _dump_value(value: Value) -> bytes:
     # Imported here, because it brings the code of all types, and most tests take no snapshot.
     from pyredis_cluster.persistence.rdb.dump import dump_payload
 

@@ -24,7 +24,7 @@ _SOON_MS: Final = 10_000
 
 
 class Copy(NamedTuple):
-    """A copy of a key. `content` is a string itself, a hash with expiring fields, or else a DUMP payload."""
+    """A copy of a key. `content` is a string's value, a hash with expiring fields, or else a DUMP payload."""
 
     content: bytes | TimedHash
     is_string: bool
@@ -36,14 +36,16 @@ class Copy(NamedTuple):
         return self.expires_ms is not None or not isinstance(self.content, bytes)
 
     def request(self, key: bytes, delay_ms: int) -> list[bytes]:
-        """The request that writes the copy to `key`, with all expiry times `delay_ms` later."""
+        """Return the request that writes the copy to `key`, with all expiry times `delay_ms` later."""
         content = self.content
         if not isinstance(content, bytes):
             content = dump_payload(content.shifted(delay_ms), compress=False)
         when_ms = 0 if self.expires_ms is None else min(self.expires_ms + delay_ms, 2**63 - 1)
-        if self.is_string:
-            return [b"SET", key, content, *((b"PXAT", b"%d" % when_ms) if when_ms else ())]
-        return [b"RESTORE", key, b"%d" % when_ms, content, b"REPLACE", b"ABSTTL"]
+        if not self.is_string:
+            return [b"RESTORE", key, b"%d" % when_ms, content, b"REPLACE", b"ABSTTL"]
+        if when_ms:
+            return [b"SET", key, content, b"PXAT", b"%d" % when_ms]
+        return [b"SET", key, content]
 
 
 Location = tuple[int, bytes]
@@ -73,27 +75,28 @@ def shelve(copies: Kept, shelf: Shelf) -> None:
             copies[location] = Shelved(shelf, shelf.put(copy.content), copy.is_string, copy.expires_ms)
 
 
-def loaded(copy: Copy | Shelved | None) -> Copy | None:
-    """The copy with its content in memory. Raises OSError."""
+def unshelve(copy: Copy | Shelved | None) -> Copy | None:
+    """Return a copy with its content in memory, reading it from its shelf if necessary. Raises OSError."""
     if isinstance(copy, Shelved):
         return Copy(copy.shelf.get(copy.extent), copy.is_string, copy.expires_ms)
     return copy
 
 
 def note_use(db: Database, key: bytes) -> None:
-    """Count a key as changed if it or its fields expire, because a reader can see its TTL run down."""
+    """Mark a key as changed if it or its fields expire, because a reader can see its TTL run down."""
     value = db.values.get(key)
     if value is not None and (key in db.expires or value.has_field_times):
-        _log(db, key)
+        _save_originals(db, key)
 
 
-def _expiring_keys(db: Database) -> set[bytes]:
+def _find_expiring_keys(db: Database) -> set[bytes]:
+    """Return the keys that have expired or will expire within `_SOON_MS`."""
     soon_ms = db.keyspace.now_ms + _SOON_MS
     keys = {key for key in due_in(db.deadlines, soon_ms) if db.expires.get(key, soon_ms) < soon_ms}
     return keys | db.due_keys()
 
 
-def copy_of(db: Database, key: bytes) -> Copy | None:
+def copy_key(db: Database, key: bytes) -> Copy | None:
     """Copy a key, even if it has expired. O(1) for most strings, else O(size)."""
     if (value := db.values.get(key)) is None:
         return None
@@ -106,12 +109,12 @@ def copy_of(db: Database, key: bytes) -> Copy | None:
 
 
 class View:
-    """A keyspace as it was when the view was created, in O(1). Any thread may drop a view."""
+    """A copy-on-write view of a keyspace at one moment. Creating it is O(1), and any thread may drop it."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._log = cast("UndoLog | None", keyspace.undo_log) or UndoLog(keyspace)
         self._hidden = keyspace.hidden
-        self._log.begin(self)
+        self._log.add_view(self)
 
     @property
     def keyspace(self) -> Keyspace:
@@ -119,15 +122,15 @@ class View:
         return self._log.keyspace
 
     def written(self) -> set[Location]:
-        """The keys that may have changed. O(their number)."""
-        return set(self._log.since(self))
+        """Return the keys that may have been written since the view was created. O(their number)."""
+        return set(self._log.collect_originals(self))
 
     def changed(self) -> set[Location]:
-        """The keys that may have changed, or expire soon. O(their number)."""
+        """Return the keys that may have been written, and the keys that expire soon. O(their number)."""
         locations = self.written()
         for db in self.keyspace.databases:
             if db.values:
-                locations.update((db.index, key) for key in _expiring_keys(db))
+                locations.update((db.index, key) for key in _find_expiring_keys(db))
         return locations
 
     def shelve(self, shelf: Shelf) -> None:
@@ -135,17 +138,19 @@ class View:
         self._log.shelve(shelf)
 
     def existing(self, locations: Iterable[Location]) -> Iterator[tuple[Location, Copy]]:
-        """Those of the keys that existed, as they were."""
-        originals, databases = self._log.since(self), self.keyspace.databases
+        """Yield the original copy of each key in `locations` that existed when the view was created."""
+        originals, databases = self._log.collect_originals(self), self.keyspace.databases
         for location in locations:
             number, key = location
-            copy = loaded(originals[location]) if location in originals else copy_of(databases[number], key)
+            copy = (
+                unshelve(originals[location]) if location in originals else copy_key(databases[number], key)
+            )
             if copy is not None and not (self._hidden and self._hidden.hides(key)):
                 yield location, copy
 
 
 class UndoLog:
-    """For each view of a keyspace, the originals of the keys that were written before the next view began.
+    """Stores the original values of changed keys, in one layer for each view of a keyspace.
 
     The log detaches itself at the first write after its last view was dropped.
     """
@@ -158,22 +163,26 @@ class UndoLog:
         self.attach(keyspace)
 
     def attach(self, keyspace: Keyspace) -> None:
-        """Follow the writes to a keyspace. Changing the class of its databases keeps all others fast."""
+        """Start logging the writes to a keyspace.
+
+        Only its databases change class, so that others stay fast.
+        """
         self.keyspace = keyspace
         self._plain_class = type(keyspace.databases[0])
-        self._switch(self, _logging_class(self._plain_class))  # type: ignore[arg-type]
+        self._install(self, _make_logging_class(self._plain_class))  # type: ignore[arg-type]
 
     def detach(self) -> None:
-        """Stop following the writes."""
-        self._switch(None, self._plain_class)
+        """Stop logging the writes."""
+        self._install(None, self._plain_class)
 
-    def _switch(self, log: UndoLog | None, database_class: type[Database]) -> None:
+    def _install(self, log: UndoLog | None, database_class: type[Database]) -> None:
+        """Set the keyspace's undo log, and the class of its databases."""
         self.keyspace.set_undo_log(log)
         for db in self.keyspace.databases:
             db.__class__ = database_class
 
-    def begin(self, view: View) -> None:
-        """Add the newest view."""
+    def add_view(self, view: View) -> None:
+        """Start a new layer for `view`, which becomes the newest view."""
         self._layers.append((weakref.ref(view, self._dropped.append), {}))
         if self._dropped:
             self._merge_dropped()
@@ -184,8 +193,8 @@ class UndoLog:
             shelve(layer, shelf)
         self._shelved_count = len(self._layers) - 1
 
-    def since(self, view: View) -> Kept:
-        """The originals of all keys that were written since `view` began."""
+    def collect_originals(self, view: View) -> Kept:
+        """Return the original of each key that was written since `view` was created."""
         originals: Kept = {}
         for owner, layer in reversed(self._layers):
             originals.update(layer)
@@ -200,10 +209,10 @@ class UndoLog:
         if not self._layers:
             self.detach()
         elif (db.index, key) not in (layer := self._layers[-1][1]):
-            layer[db.index, key] = self._shared((db.index, key), copy_of(db, key))
+            layer[db.index, key] = self._deduplicate((db.index, key), copy_key(db, key))
 
-    def _shared(self, location: Location, copy: Copy | None) -> Copy | None:
-        """Keep a large value only once, even if many tests write it."""
+    def _deduplicate(self, location: Location, copy: Copy | None) -> Copy | None:
+        """Make a large copy share its content with an equal earlier copy, so that it is stored only once."""
         if copy is not None and isinstance(copy.content, bytes) and len(copy.content) >= _LARGE_BYTES:
             for _, layer in self._layers:
                 earlier = layer.get(location)
@@ -212,6 +221,7 @@ class UndoLog:
         return copy
 
     def _merge_dropped(self) -> None:
+        """Merge the layers of dropped views into the next older layer, or discard them if there is none."""
         self._dropped.clear()
         layers, self._layers = self._layers, []
         for owner, layer in layers:
@@ -224,34 +234,37 @@ class UndoLog:
                     self._layers[-1][1].setdefault(location, copy)
 
 
-def _log(db: Database, *keys: bytes) -> None:
+def _save_originals(db: Database, *keys: bytes) -> None:
     for key in keys:
         if (log := db.keyspace.undo_log) is not None:
             log.save(db, key)
 
 
 @cache
-def _logging_class(plain: type[Database]) -> type[Database]:
-    """A subclass that logs the changes of the tables. `Keyspace.preserve` reports those within values."""
+def _make_logging_class(plain: type[Database]) -> type[Database]:
+    """Create a subclass of `plain` that saves each key before it is added, replaced, deleted or expired.
 
-    def logging(name: str) -> object:
+    Changes inside a value are reported by `Keyspace.preserve` instead.
+    """
+
+    def wrap_method(name: str) -> object:
         method = getattr(plain, name)
 
-        def change(db: Database, key: bytes, *arguments: object) -> object:
-            _log(db, key)
+        def save_and_call(db: Database, key: bytes, *arguments: object) -> object:
+            _save_originals(db, key)
             return method(db, key, *arguments)
 
-        return change
+        return save_and_call
 
     def renew(db: Database) -> int:
-        _log(db, *db.values)
+        _save_originals(db, *db.values)
         return plain.renew(db)
 
     def swap_contents(db: Database, other: Database) -> None:
         for each in (db, other):
-            _log(each, *db.values, *other.values)
+            _save_originals(each, *db.values, *other.values)
         plain.swap_contents(db, other)
 
     names = ("add", "add_replacing", "put", "discard", "set_expire", "remove_expire")
-    methods = {name: logging(name) for name in names} | {"renew": renew, "swap_contents": swap_contents}
+    methods = {name: wrap_method(name) for name in names} | {"renew": renew, "swap_contents": swap_contents}
     return type(f"Logging{plain.__name__}", (plain,), {"__slots__": (), **methods})

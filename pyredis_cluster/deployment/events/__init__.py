@@ -1,1 +1,1 @@
-"""What has happened on the nodes, in one list."""
+"""Records the events of all nodes in one timeline."""

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 _RUNS_NAMED: Final = 8
 
 
-class _Other(NamedTuple):
+class _Peer(NamedTuple):
     """The parts of another node's state whose changes are reported."""
 
     address: str
@@ -28,7 +28,7 @@ class _Other(NamedTuple):
 class _View(NamedTuple):
     """The parts of a node's view of its cluster whose changes are reported."""
 
-    others: dict[str, _Other]
+    others: dict[str, _Peer]
     primary: str
     slots: bytes
     is_ok: bool
@@ -38,41 +38,41 @@ class _View(NamedTuple):
 
 
 class ClusterWatch:
-    """Compares a node's view of its cluster with the view at the last comparison. O(nodes)."""
+    """Reports the changes in a node's view of its cluster since the previous call. O(nodes)."""
 
     def __init__(self, state: ClusterState) -> None:
         self._state = state
-        self._glimpse = _glimpse(state)
-        self._seen = _view(state)
+        self._fingerprint = _make_fingerprint(state)
+        self._last_view = _capture_view(state)
 
     def changes(self) -> Iterator[str]:
-        """Yield the texts of `happenings`."""
-        return (text_of(*each) for each in self.happenings())
+        """Yield a text for each change since the previous call."""
+        return (text_of(*each) for each in self.detect_changes())
 
-    def happenings(self) -> Iterator[Happening]:
-        """Yield the kind and the fields of each change since the last comparison."""
-        glimpse = _glimpse(self._state)
-        if glimpse == self._glimpse:
+    def detect_changes(self) -> Iterator[Happening]:
+        """Yield the event kind and the fields of each change since the previous call."""
+        glimpse = _make_fingerprint(self._state)
+        if glimpse == self._fingerprint:
             return
-        self._glimpse = glimpse
-        old, new = self._seen, _view(self._state)
-        self._seen = new
-        yield from _changes_of_others(old.others, new.others, self._state.current_epoch)
+        self._fingerprint = glimpse
+        old, new = self._last_view, _capture_view(self._state)
+        self._last_view = new
+        yield from _diff_peers(old.others, new.others, self._state.current_epoch)
         if new.candidate_epoch and new.candidate_epoch != old.candidate_epoch:
             yield "asked_for_votes", {"epoch": new.candidate_epoch}
         if new.primary and new.primary != old.primary:
             yield "became_replica", {"primary": new.primary}
         elif old.primary and not new.primary:
             yield "became_primary", {"epoch": self._state.myself.config_epoch}
-        yield from _changes_of_slots(old.slots, new.slots)
-        yield from _changes_of_open_slots("slot_migrating", old.migrating, new.migrating)
-        yield from _changes_of_open_slots("slot_importing", old.importing, new.importing)
+        yield from _diff_slots(old.slots, new.slots)
+        yield from _diff_open_slots("slot_migrating", old.migrating, new.migrating)
+        yield from _diff_open_slots("slot_importing", old.importing, new.importing)
         if new.is_ok != old.is_ok:
             yield "cluster_ok" if new.is_ok else "cluster_down", {}
 
 
-def _glimpse(state: ClusterState) -> tuple[object, ...]:
-    """A summary of the cluster state, which is compared with the previous summary to detect changes.
+def _make_fingerprint(state: ClusterState) -> tuple[object, ...]:
+    """Return a cheap summary of the cluster state, which differs whenever a reported part has changed.
 
     It is computed after each message, so this function has to be fast.
     """
@@ -87,30 +87,31 @@ def _glimpse(state: ClusterState) -> tuple[object, ...]:
     )
 
 
-def _view(state: ClusterState) -> _View:
+def _capture_view(state: ClusterState) -> _View:
     me = state.myself
     return _View(
-        {node.node_id: _other(node) for node in state.nodes.values() if node is not me},
-        _address(me.primary) if me.primary is not None else "",
+        {node.node_id: _capture_peer(node) for node in state.nodes.values() if node is not me},
+        _format_address(me.primary) if me.primary is not None else "",
         bytes(me.slots),
         state.ok,
         state.candidacy.epoch if state.candidacy.is_asked else 0,
-        {slot: _address(node) for slot, node in state.migrating_to.items()},
-        {slot: _address(node) for slot, node in state.importing_from.items()},
+        {slot: _format_address(node) for slot, node in state.migrating_to.items()},
+        {slot: _format_address(node) for slot, node in state.importing_from.items()},
     )
 
 
-def _other(node: KnownNode) -> _Other:
-    return _Other(_address(node), bool(node.flags & wire.PFAIL), bool(node.flags & wire.FAIL), node.voted_ms)
+def _capture_peer(node: KnownNode) -> _Peer:
+    return _Peer(
+        _format_address(node), bool(node.flags & wire.PFAIL), bool(node.flags & wire.FAIL), node.voted_ms
+    )
 
 
-def _address(node: KnownNode) -> str:
+def _format_address(node: KnownNode) -> str:
     return f"{node.ip}:{node.tcp_port or node.tls_port}"
 
 
-def _changes_of_others(
-    old: Mapping[str, _Other], new: Mapping[str, _Other], epoch: int
-) -> Iterator[Happening]:
+def _diff_peers(old: Mapping[str, _Peer], new: Mapping[str, _Peer], epoch: int) -> Iterator[Happening]:
+    """Yield an event for each node that was met, forgotten, suspected, failed, heard again or voted for."""
     for node_id, known in new.items():
         before = old.get(node_id)
         if before is None:
@@ -129,23 +130,26 @@ def _changes_of_others(
             yield "forgot", {"peer": before.address}
 
 
-def _changes_of_slots(old: bytes, new: bytes) -> Iterator[Happening]:
+def _diff_slots(old: bytes, new: bytes) -> Iterator[Happening]:
+    """Yield events for the slots that were gained and lost between two slot bitmaps."""
     if old == new:
         return
     before, after = int.from_bytes(old, "little"), int.from_bytes(new, "little")
     if after & ~before:
-        yield "slots_gained", _slot_fields(after & ~before)
+        yield "slots_gained", _describe_slots(after & ~before)
     if before & ~after:
-        yield "slots_lost", _slot_fields(before & ~after)
+        yield "slots_lost", _describe_slots(before & ~after)
 
 
-def _slot_fields(slots: int) -> Fields:
+def _describe_slots(slots: int) -> Fields:
+    """Return the event fields for a bit mask of slots: the first few ranges, and the number of slots."""
     texts = [f"{first}-{last}" if last > first else f"{first}" for first, last in runs(slots)]
     named = [*texts[:_RUNS_NAMED], "…"] if len(texts) > _RUNS_NAMED else texts
     return {"slots": " ".join(named), "slot_count": slots.bit_count()}
 
 
-def _changes_of_open_slots(kind: str, old: Mapping[int, str], new: Mapping[int, str]) -> Iterator[Happening]:
+def _diff_open_slots(kind: str, old: Mapping[int, str], new: Mapping[int, str]) -> Iterator[Happening]:
+    """Yield an event for each slot that has begun or stopped migrating or importing."""
     for slot, address in new.items():
         if old.get(slot) != address:
             yield kind, {"slot": slot, "peer": address}

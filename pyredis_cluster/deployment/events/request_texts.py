@@ -1,4 +1,4 @@
-"""Requests and keys as short texts for reports. A terminal shows them, and obeys nothing in them."""
+"""Formats requests and keys as short texts for reports, with control characters escaped."""
 
 from __future__ import annotations
 
@@ -18,51 +18,54 @@ _MOST_KEYS: Final = 4
 _is_plain = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
 _TAG: Final = re.compile(rb"\{[^}]+\}")
 _NAMESPACE: Final = re.compile(rb"(?:\{\*\}[:./|]?)?+[^:./|]*[:./|]")
-_OF_DJANGO: Final = re.compile(rb":\d+:")
+_DJANGO_VERSION: Final = re.compile(rb":\d+:")
 _NUMBER: Final = re.compile(rb"[0-9a-f]{8,}(?:-[0-9a-f]{4,})*|\d+")
 
 
 def word_text(word: bytes) -> str:
-    """A key or argument, in the quotes of redis-cli if it needs them. A long one is cut."""
+    """Format a key or argument, quoted as by redis-cli if necessary. A long one is truncated."""
     cut = word[:_MOST_BYTES]
-    return (cut if _is_plain(cut) else quote_word(cut)).decode() + "..." * (cut != word)
+    text = (cut if _is_plain(cut) else quote_word(cut)).decode()
+    return text if cut == word else text + "..."
 
 
 def request_text(*requests: list[bytes]) -> str:
-    """One request, or those of a transaction, without passwords. A long text is cut."""
-    text = "; ".join(
-        " ".join(map(word_text, redacted(argv)[:_MOST_WORDS])) + " ..." * (len(argv) > _MOST_WORDS)
-        for argv in requests[:_MOST_CHARACTERS]
-    )
+    """Format one request, or the requests of a transaction, without passwords. A long text is truncated."""
+    text = "; ".join(_format_words(argv) for argv in requests[:_MOST_CHARACTERS])
     return text if len(text) <= _MOST_CHARACTERS else text[:_MOST_CHARACTERS] + "..."
 
 
-def one_of_each_slot(keys: Iterable[bytes]) -> list[bytes]:
-    """The first key in each of the first few slots of `keys`."""
+def _format_words(argv: list[bytes]) -> str:
+    text = " ".join(map(word_text, redacted(argv)[:_MOST_WORDS]))
+    return text if len(argv) <= _MOST_WORDS else text + " ..."
+
+
+def pick_one_key_per_slot(keys: Iterable[bytes]) -> list[bytes]:
+    """Return the first key of each slot in `keys`, for at most four slots."""
     firsts: dict[int, bytes] = {}
     for key in keys:
         firsts.setdefault(key_slot(key), key)
     return list(firsts.values())[:_MOST_KEYS]
 
 
-def with_slots(keys: Sequence[bytes]) -> str:
-    """A list such as `a (slot 15495), b (slot 3300)`."""
+def format_keys_with_slots(keys: Sequence[bytes]) -> str:
+    """Format keys with their slots, such as `a (slot 15495), b (slot 3300)`."""
     return ", ".join(f"{word_text(key)} (slot {key_slot(key)})" for key in keys)
 
 
 def shape_of(key: bytes) -> str:
-    """A pattern for keys like this one: its first part, with `*` for the rest, numbers and the hash tag.
+    """Return a pattern for keys like this one: its first part, with `*` for the rest, numbers and hash tag.
 
     `cart:ann` gives `cart:*`, `{ann}:cart` gives `{*}:cart`, and `job17` gives `job*`. The version
-    that Django puts first is no part: `:1:cart:ann` gives `:1:cart:*`.
+    prefix of Django's cache is kept: `:1:cart:ann` gives `:1:cart:*`.
     """
-    return _shape_of(key[: 4 * _MOST_BYTES])
+    return _compute_shape(key[: 4 * _MOST_BYTES])
 
 
 @lru_cache(maxsize=1024)
-def _shape_of(key: bytes) -> str:
-    if version := _OF_DJANGO.match(key):
-        return version[0].decode() + _shape_of(key[version.end() :])
+def _compute_shape(key: bytes) -> str:
+    if version := _DJANGO_VERSION.match(key):
+        return version[0].decode() + _compute_shape(key[version.end() :])
     key = _TAG.sub(b"{*}", key, count=1)
     if namespace := _NAMESPACE.match(key):
         key = namespace[0] + b"*"
@@ -70,10 +73,10 @@ def _shape_of(key: bytes) -> str:
 
 
 def command_text(name: str) -> str:
-    """The name of a command as users write it: `script|load` gives `SCRIPT LOAD`."""
+    """Format a command name as users write it: `script|load` gives `SCRIPT LOAD`."""
     return name.replace("|", " ").upper()
 
 
 def counted(count: int, noun: str) -> str:
-    """A number with its noun, such as `1 error` or `2 errors`."""
+    """Format a number with its noun, such as `1 error` or `2 errors`."""
     return f"{count} {noun}{'' if count == 1 else 's'}"

@@ -7,7 +7,11 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.events.request_texts import command_text, one_of_each_slot, with_slots
+from pyredis_cluster.deployment.events.request_texts import (
+    command_text,
+    format_keys_with_slots,
+    pick_one_key_per_slot,
+)
 from pyredis_cluster.diagnosis.event_kinds import Fields, text_of
 
 if TYPE_CHECKING:
@@ -91,10 +95,11 @@ class Timeline:
         """Add an error reply that is only a text. Those with the same `kind` count as repetitions."""
         self._add_error(node, kind, "note", {"text": what})
 
-    def _add_error(self, node: str, likeness: str, kind: str, fields: Fields) -> None:
-        event = self._errors.get((node, likeness))
+    def _add_error(self, node: str, key: str, kind: str, fields: Fields) -> None:
+        """Add an error event, or count a repetition if the node's recent errors include one with this key."""
+        event = self._errors.get((node, key))
         if event is None:
-            self._errors[node, likeness] = self._append(node, kind, fields, is_error=True)
+            self._errors[node, key] = self._append(node, kind, fields, is_error=True)
         else:
             event.count += 1
 
@@ -139,8 +144,8 @@ class NodeObserver:
         self.happened("error_reply", command=name, code=code, message=str(error), **crossing)
 
     def slots_crossed(self, keys: list[bytes]) -> None:
-        """Name the keys and their slots in the event for the CROSSSLOT error that follows."""
-        self._crossing = {"keys": with_slots(one_of_each_slot(keys))}
+        """Remember the keys and their slots for the event of the CROSSSLOT error that follows."""
+        self._crossing = {"keys": format_keys_with_slots(pick_one_key_per_slot(keys))}
 
     def happened(self, kind: str, /, **fields: str | float) -> None:
         """Add an event of this server."""
@@ -159,7 +164,7 @@ class NodeObserver:
         self.happened("sentinel", **fields)
 
     def told(self, what: str) -> None:
-        """Add an event of this server that is only a text."""
+        """Add a plain text event for this server."""
         self._timeline.note(self._node, what)
 
     def cluster_changed(self) -> None:
@@ -172,7 +177,7 @@ class NodeObserver:
 
             self._watch = ClusterWatch(core.state)
             return
-        for kind, fields in self._watch.happenings():
+        for kind, fields in self._watch.detect_changes():
             self.happened(kind, **fields)
 
 

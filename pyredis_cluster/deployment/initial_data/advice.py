@@ -1,4 +1,4 @@
-"""Says what the user can do about a file that cannot be loaded."""
+"""Explains why a file cannot be loaded, and what the user can do about it."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ _PROMPT: Final = re.compile(rb"\S*>|\$|redis-cli")
 _MISSING_MODULE: Final = re.compile(r"no matching module (?:type )?'(.*)'")
 
 
-def place_of(path: str, error: RdbError) -> str:
-    """The file, offset and key of an error."""
+def describe_error_location(path: str, error: RdbError) -> str:
+    """Return a text that names the file, offset and key of an error."""
     parts = [path]
     if error.offset:
         parts.append(f"byte {error.offset}")
@@ -41,10 +41,10 @@ def place_of(path: str, error: RdbError) -> str:
 
 
 def explain_rdb_error(error: RdbError, server: Server) -> str:
-    """The cause of an error in the RDB data that `server` has read, with advice if there is any."""
+    """Return the cause of an error in the RDB data that `server` has read, with advice if there is any."""
     cause = "the file ends too early" if error.is_short else error.line or error.message
     if module := _MISSING_MODULE.search(cause):
-        if _is_of_absent_module(module[1], server):
+        if _belongs_to_disabled_module(module[1], server):
             return f"{cause}. {_ENABLE_MODULES}"
         return f"{cause}. We do not emulate that module: save the data on a server without it."
     if cause.endswith(f"RDB format version {opcodes.REDIS_8_8_VERSION}"):
@@ -56,7 +56,8 @@ def explain_rdb_error(error: RdbError, server: Server) -> str:
     return cause
 
 
-def _is_of_absent_module(name: str, server: Server) -> bool:
+def _belongs_to_disabled_module(name: str, server: Server) -> bool:
+    """Return whether `name` is an RDB type or field of a module that `server` could enable."""
     for module in set(optional_modules()) - set(server.config.optional_modules):
         kinds = module(server.config, server.state.keyspace).value_loaders()
         if name in module.auxiliary_names or any(kind.rdb_name == name for kind in kinds):
@@ -65,13 +66,13 @@ def _is_of_absent_module(name: str, server: Server) -> bool:
 
 
 def explain_database_number(server: Server) -> str:
-    """The cause of an error that `server` has had with the number of a database."""
+    """Return the message for a file that uses a database number which `server` lacks."""
     last = len(server.state.keyspace.databases) - 1
     return f"the file uses a database outside 0 to {last}. For more, raise the directive `databases`."
 
 
 def explain_unknown_command(argv: list[bytes], server: Server) -> str:
-    """Advice for a command that `server` lacks; empty if there is none."""
+    """Return advice for a command that `server` does not know, or an empty text if there is none."""
     from pyredis_cluster.server.aof.loading import is_of_any_version, module_with
 
     option = module_with(argv)
@@ -88,14 +89,14 @@ def explain_unknown_command(argv: list[bytes], server: Server) -> str:
 
 
 def describe_databases(key_counts: Mapping[int, int]) -> str:
-    """A text such as `3 keys in database 0, 1 key in database 2`."""
+    """Return a text such as `3 keys in database 0, 1 key in database 2`."""
     return ", ".join(
         f"{counted(key_counts[number], 'key')} in database {number}" for number in sorted(key_counts)
     )
 
 
 def explain_extra_databases(key_counts: Mapping[int, int], available: int, *, is_cluster: bool) -> str:
-    """The cause and advice if the data has more databases than are `available`."""
+    """Return the message for data that uses more databases than are `available`."""
     owner = "cluster" if is_cluster else "server"
     limit = counted(available, "database")
     text = f"the data has {describe_databases(key_counts)}, but this {owner} has {limit}."

@@ -1,4 +1,4 @@
-"""The user's choices about how the files of the initial data are read."""
+"""The options that control how the files with the initial data are read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads commands as people pipe them into redis-cli: one on each line, or in RESP."""
+"""Parses a file of commands in the formats that redis-cli accepts: one command per line, or RESP."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ _BULK: Final = re.compile(rb"\$(\d{1,10})")
 
 
 class LineError(ValueError):
-    """The command that begins at the line `number` cannot be read, or has failed."""
+    """The command that begins at line `number` cannot be parsed, or has failed."""
 
     def __init__(self, number: int, cause: str) -> None:
         super().__init__(cause)
         self.number = number
 
 
-def commands_in(content: bytes, fail: Callable[[LineError], None]) -> Iterator[tuple[int, list[bytes]]]:
-    """Yield each command after the number of its first line.
+def parse_commands(content: bytes, fail: Callable[[LineError], None]) -> Iterator[tuple[int, list[bytes]]]:
+    """Yield the line number and the words of each command.
 
     `fail` is called for a line that cannot be read. Raises LineError if the rest cannot be read either.
     """
-    file = io.BytesIO(_as_plain_bytes(content))
+    file = io.BytesIO(_normalize_text(content))
     number = 0
     while line := file.readline():
         number += 1
@@ -54,21 +54,21 @@ def commands_in(content: bytes, fail: Callable[[LineError], None]) -> Iterator[t
 
 
 def selects_database(content: bytes) -> bool:
-    """Whether there is a SELECT among the commands. Raises LineError."""
-    return any(argv[0].lower() == b"select" for _, argv in commands_in(content, lambda error: None))
+    """Return whether there is a SELECT among the commands. Raises LineError."""
+    return any(argv[0].lower() == b"select" for _, argv in parse_commands(content, lambda error: None))
 
 
-def as_resp(content: bytes) -> bytes:
-    """The commands in exact RESP, whatever line ends they have. Raises LineError."""
+def convert_to_resp(content: bytes) -> bytes:
+    """Return the commands as valid RESP, whichever line ends the file has. Raises LineError."""
 
     def fail(error: LineError) -> None:
         raise error
 
-    return encode_requests(argv for _, argv in commands_in(content, fail))
+    return encode_requests(argv for _, argv in parse_commands(content, fail))
 
 
-def _as_plain_bytes(content: bytes) -> bytes:
-    """Undo what some editors do to a text: PowerShell writes UTF-16, and old Macs end lines with CR."""
+def _normalize_text(content: bytes) -> bytes:
+    """Convert UTF-16, which PowerShell writes, to UTF-8, and the CR line ends of old Macs to LF."""
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         try:
             content = content.decode("utf-16").encode()

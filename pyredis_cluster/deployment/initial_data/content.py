@@ -1,4 +1,4 @@
-"""The data of the initial data, apart from any server."""
+"""The keys, functions, scripts and indexes of the initial data, independent of any server."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.deployment.data.snapshot import scripts_of
-from pyredis_cluster.deployment.data.undo_log import Copy, Location, copy_of
+from pyredis_cluster.deployment.data.snapshot import get_cached_scripts
+from pyredis_cluster.deployment.data.undo_log import Copy, Location, copy_key
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
@@ -16,35 +16,35 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class InitialData:
-    """Keys, and the definitions that belong to all shards. The keys' TTLs count from `time_ms`."""
+    """The keys, and the functions, scripts and indexes that all shards share. TTLs count from `time_ms`."""
 
     keys: Mapping[Location, Copy]
     time_ms: int
     functions: Sequence[bytes]
     scripts: Sequence[bytes]
-    of_modules: Sequence[list[bytes]]
+    module_requests: Sequence[list[bytes]]
     """The requests that create the state of modules apart from the keys, such as indexes."""
 
     @classmethod
-    def of(cls, server: Server) -> InitialData:
+    def copy_from(cls, server: Server) -> InitialData:
         """Copy the data of a server. O(data)."""
         state = server.state
         state.update_time()
         keys = {}
         for db in state.keyspace.databases:
             for key in db.values:
-                if db.peek_only(key) is not None and (copy := copy_of(db, key)):
+                if db.peek_only(key) is not None and (copy := copy_key(db, key)):
                     keys[db.index, key] = copy
         return cls(
             keys,
             state.keyspace.now_ms,
             list(state.function_libraries),
-            sorted(scripts_of(server)),
+            sorted(get_cached_scripts(server)),
             state.modules.restoring_requests(),
         )
 
     def split(self, owners: Sequence[int]) -> dict[int, InitialData]:
-        """The part of each shard, given the port of each slot's owner. O(keys)."""
+        """Split the keys by shard. `owners` has the port of each slot's primary. O(keys)."""
         parts: dict[int, dict[Location, Copy]] = {port: {} for port in owners}
         for location, copy in self.keys.items():
             parts[owners[key_slot(location[1])]][location] = copy

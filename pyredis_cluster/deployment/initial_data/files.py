@@ -28,22 +28,22 @@ _OTHER_ARCHIVES: Final = {
 """The offset and the magic bytes of each format."""
 
 
-def refusal(place: str, cause: str) -> InitialDataError:
-    """The error for a file, or a place in a file, that cannot be loaded."""
+def load_error(place: str, cause: str) -> InitialDataError:
+    """Return the exception for a file, or a place in a file, that cannot be loaded."""
     return InitialDataError(printable(f"Cannot load {place}: {cause}"))
 
 
-def content_of(path: str) -> bytes:
-    """Read a file, or standard input for `-`, and undo gzip. Raises InitialDataError."""
+def read_content(path: str) -> bytes:
+    """Read a file, or standard input for `-`, and decompress gzip. Raises InitialDataError."""
     try:
         content = sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
     except OSError as error:
-        raise refusal(path, error.strerror or str(error)) from None
+        raise load_error(path, error.strerror or str(error)) from None
     if content.startswith(_GZIP):
         try:
             return gzip.decompress(content)
         except (OSError, EOFError, zlib.error) as error:
-            raise refusal(path, f"the gzip file is damaged: {error}") from None
+            raise load_error(path, f"the gzip file is damaged: {error}") from None
     return content
 
 
@@ -51,11 +51,11 @@ def refuse_archive(path: str, content: bytes) -> None:
     """Raise InitialDataError if `content` is in a format that the user must unpack."""
     for name, (offset, magic) in _OTHER_ARCHIVES.items():
         if content.startswith(magic, offset):
-            raise refusal(path, f"this is a {name} file. Unpack it first.")
+            raise load_error(path, f"this is a {name} file. Unpack it first.")
 
 
 def begins_with_command(path: str) -> bool:
-    """Whether a regular file begins with a command in RESP."""
+    """Return whether a regular file begins with a command in RESP."""
     if not os.path.isfile(path):
         return False
     with contextlib.suppress(OSError), open(path, "rb") as file:
@@ -63,8 +63,8 @@ def begins_with_command(path: str) -> bool:
     return False
 
 
-def modified_ms(path: str) -> int | None:
-    """The Unix time of the last change of a file; None for a pipe."""
+def read_modification_time_ms(path: str) -> int | None:
+    """Return the Unix time at which a file was last changed, or None for a pipe."""
     return int(1000 * os.path.getmtime(path)) if os.path.isfile(path) else None
 
 
@@ -79,11 +79,11 @@ class ReadOnlyDisk:
         self.truncated: dict[str, int] = {}
 
     def read(self, path: str) -> bytes:
-        """The content of a file."""
+        """Return the content of a file."""
         return self.contents[path]
 
     def size(self, path: str) -> int:
-        """The length of a file in bytes."""
+        """Return the length of a file in bytes."""
         return len(self.contents[path])
 
     def truncate(self, path: str, size: int) -> None:

@@ -1,4 +1,4 @@
-"""Tells from the content of a file what kind it is, and when it was saved."""
+"""Detects the format of a file, and the time when it was saved, from its content."""
 
 from __future__ import annotations
 
@@ -21,51 +21,57 @@ _SLICE_BYTES: Final = 1 << 20
 
 
 def is_rdb(content: bytes) -> bool:
-    """Whether `content` begins with RDB data."""
+    """Return whether `content` begins with RDB data."""
     return _RDB_HEADER.match(content) is not None
 
 
 def is_aof_preamble(content: bytes) -> bool:
-    """Whether the RDB data at the start of `content` says that it is part of an AOF."""
-    fields = _header_fields(content)
+    """Return whether the RDB data at the start of `content` says that it is part of an AOF."""
+    fields = _read_header_fields(content)
     return b"1" in (fields.get(b"aof-base"), fields.get(b"aof-preamble"))
 
 
 def has_commands_at(content: bytes, position: int) -> bool:
-    """Whether commands in the form of an AOF begin at `position`."""
+    """Return whether commands in the form of an AOF begin at `position`."""
     return _RESP.match(content, position) is not None
 
 
 def has_lost_carriage_returns(content: bytes) -> bool:
-    """Whether `content` is RESP whose line ends were converted to LF, as git does on Windows."""
+    """Return whether `content` is RESP whose line ends were converted to LF, as git does on Windows."""
     return _RESP_WITHOUT_CR.match(content) is not None
 
 
-def is_written_by_server(content: bytes, is_about_data: Callable[[list[bytes]], bool]) -> bool:
-    """Whether `content` is an AOF, rather than RESP that a user has made for `redis-cli --pipe`. O(size)."""
+def is_written_by_server(content: bytes, is_data_command: Callable[[list[bytes]], bool]) -> bool:
+    """Return whether `content` is an AOF, rather than RESP that a user has made for `redis-cli --pipe`.
+
+    O(size).
+    """
     if not _START_OF_AOF.match(content):
         return False
     reader = CommandReader(content)
     try:
         while requests := reader.read(_SLICE_BYTES):
-            if not all(map(is_about_data, requests)):
+            if not all(map(is_data_command, requests)):
                 return False
     except AofFormatError:
         return False
     return True
 
 
-def saved_at_ms(contents: Sequence[bytes]) -> int | None:
-    """The last Unix time that a dump, or the files of an AOF, have recorded; None if there is none."""
+def find_save_time_ms(contents: Sequence[bytes]) -> int | None:
+    """Return the latest Unix time that is recorded in a dump or the files of an AOF, or None."""
     times_s = [int(text) for content in contents for text in _TIMESTAMP.findall(content)[-1:]]
-    created = _header_fields(contents[0]).get(b"ctime", b"")
+    created = _read_header_fields(contents[0]).get(b"ctime", b"")
     if created.isdigit() and len(created) <= 12:
         times_s.append(int(created))
     return 1000 * max(times_s) if times_s else None
 
 
-def _header_fields(content: bytes) -> dict[bytes, bytes]:
-    """The auxiliary fields before the first key. Damaged data is left to the loader to report."""
+def _read_header_fields(content: bytes) -> dict[bytes, bytes]:
+    """Return the auxiliary RDB fields before the first key.
+
+    Damaged data is ignored; the loader reports it.
+    """
     fields = {}
     position = opcodes.HEADER_BYTES
     with contextlib.suppress(RdbError, IndexError):

@@ -1,4 +1,4 @@
-"""Gives one node its shard's part of the initial data, and later undoes what a test has written."""
+"""Writes a shard's initial data to one node, and restores it after a test has changed it."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final, cast
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.data.undo_log import Location, View
 from pyredis_cluster.deployment.initial_data.content import InitialData
-from pyredis_cluster.deployment.initial_data.renewal import Renewal
-from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, with_later_times
+from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
+from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
 from pyredis_cluster.keyspace.key_order import KeyOrder
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.server.storage.handover import move_contents
@@ -29,9 +29,11 @@ Write = tuple[int, list[bytes]]
 
 
 class DataKeeper:
-    """The keys of `data` have their full TTL at `now_ms`. Methods that write raise StateError.
+    """Writes the initial data to one node, tracks the changes to it, and undoes them.
 
-    Only a primary writes, so that its replicas and its AOF get the data in the usual way. All nodes follow
+    The keys of `data` have their full TTL at `now_ms`. Methods that write raise StateError.
+
+    Only a primary writes, so that its replicas and its AOF get the data in the usual way. All nodes track
     their changes, because a test may write to any of them after a failover.
     """
 
@@ -42,15 +44,15 @@ class DataKeeper:
             location: len(copy.content) for location, copy in data.keys.items() if has_consumers(copy, limits)
         }
         """The size of each stream with consumers."""
-        self._renewal = Renewal(data, now_ms, self._stream_bytes)
-        self._unwritten = self._writes(data.keys, now_ms)
+        self._renewal = RenewalSchedule(data, now_ms, self._stream_bytes)
+        self._unwritten = self._make_writes(data.keys, now_ms)
         self._view: View | None = None
         self.also_changed: set[Location] = set()
         """Further keys that the next `restore` of a primary writes."""
 
     @cached_property
     def _ranks(self) -> dict[int, dict[bytes, int]]:
-        """For each database, the place of each key in the order of the initial data."""
+        """The position of each key in the initial data, by database."""
         ranks: dict[int, dict[bytes, int]] = {0: {}}
         for number, key in self._data.keys:
             of_database = ranks.setdefault(number, {})
@@ -58,7 +60,7 @@ class DataKeeper:
         return ranks
 
     def begin_filling(self, server: Server) -> None:
-        """Give an empty primary everything but the keys."""
+        """Write the functions, scripts and indexes to an empty primary."""
         self._restore_definitions(server)
 
     def fill(self, server: Server) -> int:
@@ -70,54 +72,57 @@ class DataKeeper:
             size += _BYTES_PER_REQUEST + sum(map(len, request))
             if size >= _BATCH_BYTES:
                 break
-        _apply(server, batch)
+        _apply_writes(server, batch)
         return len(batch)
 
     def finish_filling(self, server: Server) -> None:
-        """Begin to note the changes of a server that has got all keys. Some may have expired already."""
+        """Start tracking changes after all keys are written.
+
+        Keys that have expired already count as changed.
+        """
         databases = server.state.keyspace.databases
         self.also_changed = {
             (number, key) for number, key in self._data.keys if key not in databases[number].values
         }
-        self._follow(server)
+        self._track_changes(server)
 
-    def _follow(self, server: Server) -> None:
+    def _track_changes(self, server: Server) -> None:
         self._view = View(server.state.keyspace)
 
     @property
-    def is_following(self) -> bool:
+    def is_tracking(self) -> bool:
         """Whether the changes since the last `restore` are known."""
         return self._view is not None
 
     def take_changes(self) -> set[Location]:
-        """The keys that may differ from the initial data. Further changes are not noted until `restore`."""
+        """Return the keys that may differ from the initial data, and stop tracking until `restore`."""
         changed = self._view.written() if self._view is not None else set(self._data.keys)
         self._view = None
         return changed
 
     def is_intact(self, server: Server) -> bool:
-        """Whether `restore` would write no key."""
+        """Return whether the data is unchanged, so that `restore` has no key to write."""
         if self._view is None or self._view.written():
             return False
         return _is_replica(server) or not self._renewal.is_due(_now_ms(server))
 
-    def take_over(self, server: Server) -> None:
-        """Give a new, empty server the keys of its predecessor, with the test's changes. O(1)."""
+    def adopt_previous_data(self, server: Server) -> None:
+        """Move the keys of the node's previous server, with the test's changes, to a new empty one. O(1)."""
         assert self._view is not None
         move_contents(self._view.keyspace, server)
 
     def restore(self, server: Server) -> None:
         """Restore the initial data. A replica must have caught up first. O(size of the changed keys)."""
         if _is_replica(server):
-            for number, key in self._strays(server):
+            for number, key in self._find_extra_keys(server):
                 server.state.keyspace.databases[number].discard(key)
-            self._follow(server)
+            self._track_changes(server)
         else:
             self._restore_primary(server)
         self.remove_traces(server)
 
     def remove_traces(self, server: Server) -> None:
-        """Undo what replies would show of a server's past, although it has the data of the initial data."""
+        """Reset the state outside of the keys that replies reveal: key order, module state, Lua variables."""
         state = server.state
         state.update_time()
         for number, ranks in self._ranks.items():
@@ -127,6 +132,7 @@ class DataKeeper:
             cast("Scripting", state.scripting).functions.forget_variables()
 
     def _restore_primary(self, server: Server) -> None:
+        """Rewrite the changed keys, renew TTLs that are due, and delete the keys that a test has added."""
         if self._view is not None and self._view.keyspace is not server.state.keyspace:
             self._view = None  # The server was restarted, and has loaded the user's files.
         changed = self.take_changes() | self.also_changed
@@ -134,15 +140,15 @@ class DataKeeper:
         if not self._restore_definitions(server):
             changed = set(self._data.keys)
         now_ms = _now_ms(server)
-        _apply(server, self._renewals(now_ms))
-        awaited = _awaited_in(server) & changed & self._data.keys.keys()
-        _apply(server, self._writes(self._in_order(changed - awaited), now_ms))
-        _apply(server, self._writes(self._strays(server), now_ms))
-        self._follow(server)
+        _apply_writes(server, self._make_renewals(now_ms))
+        awaited = _find_awaited_keys(server) & changed & self._data.keys.keys()
+        _apply_writes(server, self._make_writes(self._sort_by_rank(changed - awaited), now_ms))
+        _apply_writes(server, self._make_writes(self._find_extra_keys(server), now_ms))
+        self._track_changes(server)
         # A blocked worker takes elements from these at once, which the next reset must undo.
-        _apply(server, self._writes(sorted(awaited), now_ms))
+        _apply_writes(server, self._make_writes(sorted(awaited), now_ms))
 
-    def _in_order(self, locations: set[Location]) -> list[Location]:
+    def _sort_by_rank(self, locations: set[Location]) -> list[Location]:
         """Sort keys as in the initial data, with unknown keys first. This saves an index a second pass."""
 
         def place(location: Location) -> tuple[int, int, bytes]:
@@ -152,23 +158,23 @@ class DataKeeper:
         return sorted(locations, key=place)
 
     def _restore_definitions(self, server: Server) -> bool:
-        """Restore functions, scripts and indexes. Returns False if that has cost all keys."""
+        """Restore functions, scripts and indexes. Return False if all keys had to be deleted for that."""
         state, data = server.state, self._data
         requests = state.modules.clearing_requests()
         if list(state.function_libraries) != data.functions:
             requests.append([b"FUNCTION", b"FLUSH"])
             requests += [[b"FUNCTION", b"LOAD", code] for code in data.functions]
         requests += [[b"SCRIPT", b"LOAD", source] for source in data.scripts]
-        of_modules = state.modules.restoring_requests()
-        keeps_keys = of_modules in ([], data.of_modules)
+        module_requests = state.modules.restoring_requests()
+        keeps_keys = module_requests in ([], data.module_requests)
         if not keeps_keys:
             requests.append([b"FLUSHDB", b"SYNC"])  # It drops all indexes. FLUSHALL would also save.
-        if of_modules != data.of_modules:
-            requests += data.of_modules
-        _apply(server, [(0, request) for request in requests])
+        if module_requests != data.module_requests:
+            requests += data.module_requests
+        _apply_writes(server, [(0, request) for request in requests])
         return keeps_keys
 
-    def _strays(self, server: Server) -> list[Location]:
+    def _find_extra_keys(self, server: Server) -> list[Location]:
         """Return the keys that are not initial data. The view misses keys from a file or a full sync."""
         keyspace, initial_keys = server.state.keyspace, self._data.keys
         if keyspace.key_count() <= len(initial_keys):
@@ -180,32 +186,35 @@ class DataKeeper:
             if (db.index, key) not in initial_keys
         ]
 
-    def _writes(self, locations: Collection[Location], now_ms: int) -> Iterator[Write]:
+    def _make_writes(self, locations: Collection[Location], now_ms: int) -> Iterator[Write]:
+        """Yield a request for each key: a write if it is part of the initial data, or else DEL."""
         for number, key in locations:
             if (number, key) in self._data.keys:
-                yield number, self._request((number, key), now_ms - self._data.time_ms)
+                yield number, self._make_restore_request((number, key), now_ms - self._data.time_ms)
             else:
                 yield number, [b"DEL", key]
 
-    def _request(self, location: Location, delay_ms: int) -> list[bytes]:
+    def _make_restore_request(self, location: Location, delay_ms: int) -> list[bytes]:
+        """Return the request that writes a key of the initial data, with all its times `delay_ms` later."""
         copy = self._data.keys[location]
         if delay_ms and location in self._stream_bytes:
-            copy = with_later_times(copy, delay_ms, self._limits)
+            copy = shift_consumer_times(copy, delay_ms, self._limits)
         return copy.request(location[1], delay_ms)
 
-    def _renewals(self, now_ms: int) -> Iterator[Write]:
+    def _make_renewals(self, now_ms: int) -> Iterator[Write]:
+        """Yield the requests that restore the TTLs and idle times of the keys that are due."""
         delay_ms = now_ms - self._data.time_ms
         for number, key in self._renewal.take_due(now_ms):
             copy = self._data.keys[number, key]
             has_inner_times = not isinstance(copy.content, bytes) or (number, key) in self._stream_bytes
             if copy.expires_ms is None or has_inner_times:
-                yield number, self._request((number, key), delay_ms)
+                yield number, self._make_restore_request((number, key), delay_ms)
             else:
                 yield number, [b"PEXPIREAT", key, b"%d" % min(copy.expires_ms + delay_ms, INT64_MAX)]
 
 
-def _apply(server: Server, writes: Iterable[Write]) -> None:
-    """Run requests without keyspace events, which a subscriber would take for those of the next test."""
+def _apply_writes(server: Server, writes: Iterable[Write]) -> None:
+    """Run requests with keyspace events turned off, so that the next test's subscribers do not see them."""
     requests = []
     selected = 0
     for number, request in writes:
@@ -223,7 +232,8 @@ def _apply(server: Server, writes: Iterable[Write]) -> None:
         server.state.notify_flags = notify_flags
 
 
-def _awaited_in(server: Server) -> set[Location]:
+def _find_awaited_keys(server: Server) -> set[Location]:
+    """Return the keys on which clients are blocked."""
     blocked = [session.blocked for session in server.state.sessions.values() if session.blocked is not None]
     return {place for each in blocked for place in each.places}
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.initial_data import advice
-from pyredis_cluster.deployment.initial_data.files import ReadOnlyDisk, content_of, refusal
+from pyredis_cluster.deployment.initial_data.files import ReadOnlyDisk, load_error, read_content
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.clients.gate_bits import GATE_LOADING
@@ -44,7 +44,7 @@ _HOW_TO_TRUNCATE: Final = re.compile(r": python -c .*")
 
 
 class _StoppedClock:
-    """No key expires while the files are read."""
+    """A clock that stays at `now_ms`, so that no key expires while the files are read."""
 
     monotonic_ns = staticmethod(SystemClock.monotonic_ns)
 
@@ -55,7 +55,7 @@ class _StoppedClock:
         return self._now_ms * 1_000_000
 
 
-class _Warnings(Log):
+class _WarningLog(Log):
     """A log that only collects the warnings."""
 
     def __init__(self, clock: Clock) -> None:
@@ -77,10 +77,11 @@ class _NamedFiles(AofDirectory):
 
 
 class Loader:
-    """Has the version and modules of `config`, and stays at the Unix time `now_ms`. Call `close` at the end.
+    """Loads dumps and AOFs into a server that is never started. Call `close` at the end.
 
-    `show_progress` often gets a text that says how far it is. `note` gets a sentence for each part of a
-    file that is not loaded.
+    The server has the version and modules of `config`, and its clock stays at the Unix time `now_ms`.
+    `show_progress` is called with progress messages, and `note` with a sentence for each part of a file that
+    is not loaded.
     """
 
     def __init__(
@@ -89,10 +90,10 @@ class Loader:
         self._show_progress = show_progress
         self._note = note
         clock = _StoppedClock(now_ms)
-        self._log = _Warnings(clock)
+        self._log = _WarningLog(clock)
         self._disk = ReadOnlyDisk()
         self.server = Server(
-            _standalone(config),
+            _make_loader_config(config),
             asyncio.events.get_running_loop(),
             log=self._log,
             clock=clock,
@@ -105,13 +106,13 @@ class Loader:
         self.expired_count = 0
 
     def close(self) -> None:
-        """Free the data at once. Only the garbage collector frees a server."""
+        """Free the data now, without waiting for the garbage collector to free the server."""
         self.server.release()
         for db in self.databases:
             db.clear()
 
-    def swap_with_first(self, number: int) -> None:
-        """Exchange the keys of database 0 with those of another database, if that exists."""
+    def swap_with_database_zero(self, number: int) -> None:
+        """Swap the keys of database 0 and database `number`, if that exists."""
         if 0 < number < len(self.databases):
             with LocalClient(self.server) as client:
                 client.run("SWAPDB", 0, number)
@@ -124,11 +125,11 @@ class Loader:
             loading.begin(content, is_replica=False, done=done, add_library=library_adder(self.server.state))
 
         try:
-            with self._showing_progress(path):
+            with self._report_progress(path):
                 await loaded(self.server, begin)
         except RdbError as error:
-            raise self._rdb_refusal(path, error) from None
-        self._finish()
+            raise self._convert_rdb_error(path, error) from None
+        self._finish_loading()
         self.expired_count += loading.keys_empty  # Hashes whose fields have all expired.
         return loading.rdb_bytes
 
@@ -142,19 +143,19 @@ class Loader:
         directory.manifest = Manifest(AofFile(first, 1, BASE), increments)
         self._disk.contents = dict(contents)
         try:
-            with self._showing_progress(first):
+            with self._report_progress(first):
                 await load_files(self.server, directory)
         except StartError as error:
-            raise self._aof_refusal(list(contents), error) from None
+            raise self._convert_aof_error(list(contents), error) from None
         finally:
             self._disk.contents = {}
         for path, size in self._disk.truncated.items():
             lost = counted(len(contents[path]) - size, "byte")
             self._note(f"Left out the incomplete end of {path} ({lost}), as a server does.")
-        self._finish()
+        self._finish_loading()
         failures = [found for line in self._log.lines if (found := _FAILED_COMMAND.search(line))]
         if any(failure[2] == "select" for failure in failures):  # Its keys would be in the wrong database.
-            raise refusal(first, advice.explain_database_number(self.server))
+            raise load_error(first, advice.explain_database_number(self.server))
         return [f"{failure[2].upper()}: {failure[1]}" for failure in failures]
 
     def load_imports(self, path: str) -> None:
@@ -162,12 +163,12 @@ class Loader:
         if os.path.basename(path) in self.server.loading.covered_imports:
             return
         try:
-            keys = decode_keys(content_of(path))
+            keys = decode_keys(read_content(path))
             apply_unchecked(self.server, [request for key in keys for request in key.requests()])
         except (AofFormatError, StateError) as error:
-            raise refusal(path, str(error)) from None
+            raise load_error(path, str(error)) from None
 
-    def _finish(self) -> None:
+    def _finish_loading(self) -> None:
         """End the loading, and delete the keys and hash fields that a server would now expire."""
         state = self.server.state
         state.set_gate(GATE_LOADING, False)
@@ -178,7 +179,8 @@ class Loader:
         self.expired_count = self.server.loading.keys_expired + count_before - state.keyspace.key_count()
 
     @contextmanager
-    def _showing_progress(self, path: str) -> Iterator[None]:
+    def _report_progress(self, path: str) -> Iterator[None]:
+        """Call `show_progress` regularly while the block runs."""
         timer: Timer
 
         def show() -> None:
@@ -193,22 +195,25 @@ class Loader:
         finally:
             timer.cancel()
 
-    def _rdb_refusal(self, path: str, error: RdbError) -> InitialDataError:
-        return refusal(advice.place_of(path, error), advice.explain_rdb_error(error, self.server))
+    def _convert_rdb_error(self, path: str, error: RdbError) -> InitialDataError:
+        return load_error(
+            advice.describe_error_location(path, error), advice.explain_rdb_error(error, self.server)
+        )
 
-    def _aof_refusal(self, paths: list[str], error: BaseException) -> InitialDataError:
+    def _convert_aof_error(self, paths: list[str], error: BaseException) -> InitialDataError:
+        """Return the exception for an AOF that cannot be loaded, with the cause from the server's log."""
         while error.__cause__ is not None:
             error = error.__cause__
         if isinstance(error, RdbError):
-            return self._rdb_refusal(paths[0], error)
+            return self._convert_rdb_error(paths[0], error)
         # The server's command for truncating a file would damage one that is compressed.
         cause = _HOW_TO_TRUNCATE.sub("", self._log.lines[-1])
         path = next((path for path in reversed(paths) if path in cause), paths[0])
-        return refusal(path, cause.replace(f" file {path}", " file"))
+        return load_error(path, cause.replace(f" file {path}", " file"))
 
 
-def _standalone(config: Config) -> Config:
-    """The configuration for a server that accepts the same data for all slots, and writes no file."""
+def _make_loader_config(config: Config) -> Config:
+    """Return a copy of `config` for a standalone server that has no limits and writes no files."""
     own = config.copy()
     own.put("databases", max(config.database_count, config.integer("databases"), _LEAST_DATABASES))
     own.put("save", ())

@@ -22,17 +22,20 @@ class Merger:
         self._keys: dict[Location, Copy] = {}
         self._functions: dict[bytes, bytes] = {}
         self._scripts: set[bytes] = set()
-        self._of_modules: dict[tuple[bytes, ...], Sequence[list[bytes]]] = {}
+        self._module_requests: dict[tuple[bytes, ...], Sequence[list[bytes]]] = {}
         self.repeated_keys: list[bytes] = []
         """The keys of which a copy was dropped."""
         self.conflicts: list[bytes] = []
         """The names of libraries and indexes of which a different definition was dropped."""
 
     def add(self, data: InitialData, slots: frozenset[int] | None = None) -> None:
-        """Add the data of a shard. If its `slots` are known, only keys in them replace others. O(keys)."""
+        """Merge the data of one shard.
+
+        If its `slots` are known, only keys in them replace earlier keys. O(keys).
+        """
         keys = dict(data.keys)
         if delay_ms := self._time_ms - data.time_ms:
-            keys = {location: _delayed(copy, delay_ms) for location, copy in keys.items()}
+            keys = {location: _postpone_expiry(copy, delay_ms) for location, copy in keys.items()}
         for location in sorted(keys.keys() & self._keys.keys()):
             self.repeated_keys.append(location[1])
             if slots is not None and key_slot(location[1]) not in slots:
@@ -45,22 +48,23 @@ class Merger:
             if self._functions.get(name, code) != code:
                 self.conflicts.append(name)
             self._functions[name] = code
-        for subject, requests in _by_subject(data.of_modules).items():
-            if self._of_modules.get(subject, requests) != requests:
+        for subject, requests in _group_by_subject(data.module_requests).items():
+            if self._module_requests.get(subject, requests) != requests:
                 self.conflicts.append(subject[-1])
-            self._of_modules[subject] = requests
+            self._module_requests[subject] = requests
 
     def take(self) -> InitialData:
-        """Return the merged data, and begin anew."""
-        of_modules = [request for requests in self._of_modules.values() for request in requests]
+        """Return the merged data, and empty the merger."""
+        module_requests = [request for requests in self._module_requests.values() for request in requests]
         data = InitialData(
-            self._keys, self._time_ms, list(self._functions.values()), sorted(self._scripts), of_modules
+            self._keys, self._time_ms, list(self._functions.values()), sorted(self._scripts), module_requests
         )
-        self._keys, self._functions, self._scripts, self._of_modules = {}, {}, set(), {}
+        self._keys, self._functions, self._scripts, self._module_requests = {}, {}, set(), {}
         return data
 
 
-def _delayed(copy: Copy, delay_ms: int) -> Copy:
+def _postpone_expiry(copy: Copy, delay_ms: int) -> Copy:
+    """Return `copy` with the expiry times of the key and its fields `delay_ms` later."""
     if not isinstance(copy.content, bytes):
         copy = copy._replace(content=copy.content.shifted(delay_ms))
     if copy.expires_ms is not None:
@@ -68,8 +72,8 @@ def _delayed(copy: Copy, delay_ms: int) -> Copy:
     return copy
 
 
-def _by_subject(requests: Sequence[list[bytes]]) -> dict[tuple[bytes, ...], list[list[bytes]]]:
-    """Group the requests of modules by their command and the name that follows it, such as an index's."""
+def _group_by_subject(requests: Sequence[list[bytes]]) -> dict[tuple[bytes, ...], list[list[bytes]]]:
+    """Group module requests by their command and first argument, such as the name of an index."""
     groups: dict[tuple[bytes, ...], list[list[bytes]]] = {}
     for request in requests:
         groups.setdefault(tuple(request[:2]), []).append(request)

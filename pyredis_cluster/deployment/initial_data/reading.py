@@ -1,4 +1,4 @@
-"""Reads the files of the initial data, apart from any node, so that every topology gets the same data.
+"""Reads the files with the initial data once, without any node, so that every topology gets the same data.
 
 Each dump and each AOF is loaded by a server of its own, and the results are merged. A file of commands
 runs on the data of all files before it.
@@ -14,20 +14,25 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.deployment.initial_data import advice, formats
-from pyredis_cluster.deployment.initial_data.backups import Backup, find_backups, is_named_as_aof
+from pyredis_cluster.deployment.initial_data.backups import Backup, find_backups, has_aof_name
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.initial_data.command_file import (
     LineError,
-    as_resp,
-    commands_in,
+    convert_to_resp,
+    parse_commands,
     selects_database,
 )
 from pyredis_cluster.deployment.initial_data.content import InitialData
-from pyredis_cluster.deployment.initial_data.files import content_of, modified_ms, refusal, refuse_archive
+from pyredis_cluster.deployment.initial_data.files import (
+    load_error,
+    read_content,
+    read_modification_time_ms,
+    refuse_archive,
+)
 from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
 from pyredis_cluster.deployment.initial_data.loader import Loader
 from pyredis_cluster.deployment.initial_data.merging import Merger
-from pyredis_cluster.deployment.initial_data.replay import Replay, is_about_data
+from pyredis_cluster.deployment.initial_data.replay import CommandFileClient, is_data_command
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.errors import StateError
@@ -39,9 +44,9 @@ _SLICE_COMMANDS: Final = 2000
 
 
 class InitialDataReader:
-    """Reads files for nodes with this `config`, at the Unix time `now_ms`. Use it once, in an event loop.
+    """Reads the files for nodes with this `config`, at the Unix time `now_ms`.
 
-    `show_progress` often gets a text that says how far it is.
+    Use an instance only once, inside an event loop. `show_progress` is called with progress messages.
     """
 
     def __init__(
@@ -57,10 +62,10 @@ class InitialDataReader:
         self._choices = choices
         self._merger = Merger(now_ms)
         self._loader: Loader | None = None
-        """Has the data of the last file, which is not merged yet."""
+        """The loader with the data of the last file, which is not merged yet."""
         self._slots: frozenset[int] | None = None
         """The slots that the last file's node has owned."""
-        self._takes_commands = False
+        self._can_run_commands = False
         """Whether the loader has all data so far, in its final form, so that commands can run on it."""
         self._notes: list[str] = []
         self._failures: list[str] = []
@@ -73,27 +78,28 @@ class InitialDataReader:
         try:
             for number, backup in enumerate(find_backups(paths, self._notes.append)):
                 await self._read_backup(backup, is_first=number == 0)
-            self._merge_loaded()
+            self._merge_loader_data()
         finally:
             self._close_loader()
         data = self._merger.take()
         self._check_databases(data, ", ".join(paths))
-        return data, printable(" ".join(self._summary(data, ", ".join(paths))))
+        return data, printable(" ".join(self._summarize(data, ", ".join(paths))))
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
+        """Detect the format of a backup, and load it as a dump, an AOF or a file of commands."""
         if not backup.paths:
-            self._new_loader(self._now_ms)
+            self._start_new_loader(self._now_ms)
             self._finish_backup(backup, is_first=is_first)
             return
-        contents = {path: self._content_of(path) for path in backup.paths}
+        contents = {path: self._read_file(path) for path in backup.paths}
         path = backup.paths[0]
         content = contents[path]
         if not backup.is_aof and not content:  # A failed export leaves such a file.
-            raise refusal(path, "the file is empty")
+            raise load_error(path, "the file is empty")
         if not formats.is_rdb(content):
             refuse_archive(path, content)
 
-        is_named_aof = is_named_as_aof(path) and formats.has_commands_at(content, 0)
+        is_named_aof = has_aof_name(path) and formats.has_commands_at(content, 0)
         if backup.is_aof or is_named_aof or formats.is_aof_preamble(content):
             await self._read_aof(contents)
         elif formats.is_rdb(content):
@@ -111,25 +117,26 @@ class InitialDataReader:
         for path in backup.imports:
             self._loader.load_imports(path)
         self._slots = backup.slots
-        self._takes_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
+        self._can_run_commands = is_first and self._choices.db is None and not self._choices.fresh_ttls
 
-    def _content_of(self, path: str) -> bytes:
-        content = content_of(path)
-        if not (is_named_as_aof(path) and formats.has_lost_carriage_returns(content)):
+    def _read_file(self, path: str) -> bytes:
+        """Read a file, and repair its line ends if it is an AOF that was converted to LF."""
+        content = read_content(path)
+        if not (has_aof_name(path) and formats.has_lost_carriage_returns(content)):
             return content
         self._notes.append(f"Restored the line ends of {path}, which were converted to LF.")
         try:
-            return as_resp(content)
+            return convert_to_resp(content)
         except LineError as error:
-            raise refusal(f"{path}, line {error.number}", str(error)) from None
+            raise load_error(f"{path}, line {error.number}", str(error)) from None
 
     async def _looks_like_aof(self, content: bytes) -> bool:
-        server = (await self._loader_with_all_data()).server
-        return formats.is_written_by_server(content, lambda argv: is_about_data(argv, server))
+        server = (await self._get_loader_with_all_data()).server
+        return formats.is_written_by_server(content, lambda argv: is_data_command(argv, server))
 
     async def _read_dump(self, path: str, content: bytes) -> None:
-        time_ms = self._time_for({path: content})
-        end = await self._new_loader(time_ms).load_dump(path, content)
+        time_ms = self._find_ttl_start_ms({path: content})
+        end = await self._start_new_loader(time_ms).load_dump(path, content)
         if formats.has_commands_at(content, end):
             self._close_loader()
             await self._read_aof({path: content})
@@ -137,21 +144,21 @@ class InitialDataReader:
             self._notes.append(f"Ignored {counted(len(content) - end, 'byte')} after the end of {path}.")
 
     async def _read_aof(self, contents: dict[str, bytes], *, is_certain: bool = True) -> None:
-        """A server goes on after a failing command. Unless the file `is_certain` to be an AOF, we do not."""
+        """Load an AOF. Unless the file is certain to be an AOF, a failing command is an error."""
         name = next(reversed(contents))
-        errors = await self._new_loader(self._time_for(contents)).load_aof(contents)
+        errors = await self._start_new_loader(self._find_ttl_start_ms(contents)).load_aof(contents)
         if errors and not is_certain and not self._choices.skip_errors:
-            raise refusal(name, f"{errors[0]}. {advice.SKIP_ERRORS}")
+            raise load_error(name, f"{errors[0]}. {advice.SKIP_ERRORS}")
         self._failures += [f"{name}: {error}" for error in errors]
 
-    def _time_for(self, contents: dict[str, bytes]) -> int:
-        """The Unix time from which the TTLs in these files count."""
+    def _find_ttl_start_ms(self, contents: dict[str, bytes]) -> int:
+        """Return the Unix time from which the TTLs in these files count."""
         if not self._choices.fresh_ttls:
             return self._now_ms
         path = next(reversed(contents))
-        if (time_ms := formats.saved_at_ms(list(contents.values()))) is not None:
+        if (time_ms := formats.find_save_time_ms(list(contents.values()))) is not None:
             return time_ms
-        if (time_ms := modified_ms(path)) is None:
+        if (time_ms := read_modification_time_ms(path)) is None:
             self._notes.append(f"{path} does not say when it was saved, so its TTLs count from now.")
             return self._now_ms
         date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(time_ms // 1000))
@@ -159,53 +166,61 @@ class InitialDataReader:
         return time_ms
 
     async def _run_commands(self, path: str, content: bytes) -> None:
+        """Run a file of commands on the data of all earlier files."""
+
         def fail(error: LineError) -> None:
             if not self._choices.skip_errors:
                 cause = f"{str(error).rstrip('.')}. {advice.SKIP_ERRORS}"
-                raise refusal(f"{path}, line {error.number}", cause)
+                raise load_error(f"{path}, line {error.number}", cause)
             self._failures.append(f"{path}, line {error.number}: {error}")
 
-        loader = await self._loader_with_all_data()
+        loader = await self._get_loader_with_all_data()
         try:
             # The data of the chosen database is in database 0, but the file knows it by its own number.
             chosen = self._choices.db if self._choices.db and selects_database(content) else 0
-            loader.swap_with_first(chosen)
-            with Replay(loader.server, fail) as replay:
-                for count, (number, argv) in enumerate(commands_in(content, fail), 1):
+            loader.swap_with_database_zero(chosen)
+            with CommandFileClient(loader.server, fail) as replay:
+                for count, (number, argv) in enumerate(parse_commands(content, fail), 1):
                     await replay.run_line(number, argv)
                     if count % _SLICE_COMMANDS == 0:
                         self._show_progress(f"reading {path} (line {number})")
                         await asyncio.tasks.sleep(0)
                 replay.finish()
         except LineError as error:
-            raise refusal(f"{path}, line {error.number}", str(error)) from None
+            raise load_error(f"{path}, line {error.number}", str(error)) from None
         if self._choices.db is not None:
-            self._merge_loaded(chosen)
+            self._merge_loader_data(chosen)
 
-    async def _loader_with_all_data(self) -> Loader:
-        if self._loader is not None and self._takes_commands:
+    async def _get_loader_with_all_data(self) -> Loader:
+        """Return a loader that holds the data of all earlier files. Create and fill one if necessary."""
+        if self._loader is not None and self._can_run_commands:
             return self._loader
-        loader = self._new_loader(self._now_ms)
+        loader = self._start_new_loader(self._now_ms)
         data = DataKeeper(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
         try:
             data.begin_filling(loader.server)
             while data.fill(loader.server):
                 await asyncio.tasks.sleep(0)
         except StateError as error:
-            raise refusal("the initial data", str(error)) from None
-        self._takes_commands = True
+            raise load_error("the initial data", str(error)) from None
+        self._can_run_commands = True
         return loader
 
-    def _new_loader(self, time_ms: int) -> Loader:
-        self._merge_loaded()
+    def _start_new_loader(self, time_ms: int) -> Loader:
+        """Merge the data of the current loader, and replace it with an empty one."""
+        self._merge_loader_data()
         self._loader = Loader(self._config, time_ms, self._show_progress, self._notes.append)
         return self._loader
 
-    def _merge_loaded(self, number: int | None = None) -> None:
-        """Move the loader's data to the merger. `number` is the chosen database, if it has another there."""
+    def _merge_loader_data(self, number: int | None = None) -> None:
+        """Move the loader's data to the merger, and close the loader.
+
+        With `load_db`, only one database is kept: `number` if it is given, or else the one that the user
+        chose.
+        """
         if self._loader is None:
             return
-        data = InitialData.of(self._loader.server)
+        data = InitialData.copy_from(self._loader.server)
         self._expired_count += self._loader.expired_count
         if any(db.had_field_times and not db.expires_fields for db in self._loader.databases):
             self._notes.append("Hash fields will not expire, because that needs Redis 7.4 or Valkey 9.")
@@ -222,21 +237,25 @@ class InitialDataReader:
         if self._loader is not None:
             self._loader.close()
         self._loader = self._slots = None
-        self._takes_commands = False
+        self._can_run_commands = False
 
     def _check_databases(self, data: InitialData, names: str) -> None:
+        """Raise InitialDataError if the chosen database is empty, or if the nodes have too few databases."""
         if self._left_out and not data.keys:
             others = advice.describe_databases(self._left_out)
-            raise refusal(names, f"database {self._choices.db} has no keys. The data has {others}.")
+            raise load_error(names, f"database {self._choices.db} has no keys. The data has {others}.")
         is_cluster = self._config.flag("cluster-enabled")
         available = self._config.database_count
         if is_cluster and not self._config.has("cluster-databases"):
             available = 1
         key_counts = Counter(db for db, _ in data.keys)
         if max(key_counts, default=0) >= available:
-            raise refusal(names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster))
+            raise load_error(
+                names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster)
+            )
 
-    def _summary(self, data: InitialData, names: str) -> list[str]:
+    def _summarize(self, data: InitialData, names: str) -> list[str]:
+        """Return the sentences that tell the user what was loaded and what was left out."""
         lines = [f"Loaded {counted(len(data.keys), 'key')} from {names}; {self._expired_count} had expired."]
         if self._expired_count and not self._choices.fresh_ttls:
             lines.append(advice.FRESH_TTLS)
@@ -246,11 +265,11 @@ class InitialDataReader:
             lines.append(f"{counted(len(failures), 'command')} failed. The first: {failures[0].rstrip('.')}.")
         if keys := self._merger.repeated_keys:
             count = counted(len(keys), "key")
-            lines.append(f"Kept one copy of {count} that several files have, such as {_shown(keys[0])}.")
+            lines.append(f"Kept one copy of {count} that several files have, such as {_quote_name(keys[0])}.")
         for name in self._merger.conflicts:
-            lines.append(f"The files define {_shown(name)} differently, and the last one counts.")
+            lines.append(f"The files define {_quote_name(name)} differently, and the last one counts.")
         return list(dict.fromkeys(lines + self._notes))
 
 
-def _shown(name: bytes) -> str:
+def _quote_name(name: bytes) -> str:
     return repr(name[:100].decode(errors="backslashreplace"))

@@ -1,4 +1,4 @@
-"""Decides at which resets the keys of the initial data get their full TTL and their first idle times back.
+"""Schedules the renewal of the initial data: when a reset restores the full TTLs and the idle times.
 
 Renewing all keys each time would make the reset of a large data set slow. So a TTL may run down a
 little: by `_DRIFT_MS_PER_KEY` for each expiring key of the shard, but never by more than a tenth.
@@ -22,15 +22,15 @@ _STREAM_BYTES_PER_DRIFT_MS: Final = 100
 
 @dataclass(slots=True)
 class _Group:
-    """The streams with consumers, or keys whose TTLs differ by less than a factor of two."""
+    """Keys that are renewed together: the streams with consumers, or keys with similar TTLs."""
 
     allowed_drift_ms: float
     renewed_ms: int
     locations: list[Location] = field(default_factory=list)
 
 
-class Renewal:
-    """The schedule for the keys of `data`, which have their full TTL at `now_ms`.
+class RenewalSchedule:
+    """Tracks which keys of `data` are due for renewal. All keys have their full TTL at `now_ms`.
 
     `stream_bytes` has the size of each stream with consumers.
     """
@@ -54,11 +54,11 @@ class Renewal:
             self._groups.append(_Group(drift_ms, now_ms, list(stream_bytes)))
 
     def is_due(self, now_ms: int) -> bool:
-        """Whether any key must be renewed."""
+        """Return whether any key must be renewed."""
         return bool(self._due_groups(now_ms))
 
     def take_due(self, now_ms: int) -> list[Location]:
-        """The keys that the caller must renew now."""
+        """Return the keys that the caller must renew now, and mark them as renewed."""
         locations = []
         for group in self._due_groups(now_ms):
             group.renewed_ms = now_ms
@@ -71,6 +71,7 @@ class Renewal:
 
 
 def _first_expiry_ms(copy: Copy) -> int | None:
+    """Return the earliest expiry time of a key and its hash fields, or None if nothing expires."""
     times = [copy.expires_ms]
     if not isinstance(copy.content, bytes):
         times.append(copy.content.next_ms())

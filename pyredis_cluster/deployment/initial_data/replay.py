@@ -24,11 +24,11 @@ _REFUSED: Final = frozenset(
         *("client|reply", "script|debug", "reset", "migrate", "ft.config", "ft.config|set"),
     }
 )
-"""Like administrative commands, these have an effect that the initial data cannot hold."""
+"""Commands that are refused like administrative ones, because their effect is not data."""
 
 
-class Replay(LocalClient):
-    """The client for one file. Blocking commands return at once, as they do in a transaction.
+class CommandFileClient(LocalClient):
+    """Runs the commands of one file. Blocking commands return at once, as they do in a transaction.
 
     `fail` is called for each command that fails, and may raise an exception.
     """
@@ -41,10 +41,10 @@ class Replay(LocalClient):
         """The line numbers of an open MULTI and of its commands."""
 
     async def run_line(self, number: int, argv: list[bytes]) -> None:
-        """Run the command of a line."""
+        """Run the command at line `number`, and report its errors to `fail`."""
         if argv[0].lower() in _SKIPPED:
             return
-        if name := _refused_name(argv, self._server):
+        if name := _find_refused_name(argv, self._server):
             self._fail(LineError(number, f"{name} cannot be part of the initial data, which holds only data"))
             return
         self._send(argv)
@@ -54,38 +54,40 @@ class Replay(LocalClient):
         is_error = isinstance(reply, hiredis.ReplyError)
         if argv[0].lower() == b"exec" and not is_error:
             self._check_transaction(number, reply)
-        elif (error := _error_in(reply)) is not None:
-            self._fail(LineError(number, self._explained(error, argv)))
+        elif (error := _find_error(reply)) is not None:
+            self._fail(LineError(number, self._add_advice(error, argv)))
         if self._session.transaction is None:
             self._transaction.clear()
         elif not is_error:
             self._transaction.append(number)
 
     def finish(self) -> None:
-        """Call this at the end of the file."""
+        """Report a MULTI that is still open at the end of the file."""
         if self._transaction:
             self._fail(LineError(self._transaction[0], "MULTI has no EXEC"))
 
     def _check_transaction(self, number: int, replies: list[object] | None) -> None:
+        """Report an aborted transaction, or each error in the reply of EXEC with the line of its command."""
         if replies is None:
             self._fail(LineError(number, "the transaction was aborted, because a watched key has changed"))
             return
         for queued_at, reply in zip(self._transaction[1:], replies, strict=True):
-            if (error := _error_in(reply)) is not None:
+            if (error := _find_error(reply)) is not None:
                 self._fail(LineError(queued_at, error))
 
-    def _explained(self, error: str, argv: list[bytes]) -> str:
+    def _add_advice(self, error: str, argv: list[bytes]) -> str:
         if error.startswith("ERR unknown command"):
             return f"{error}. {advice.explain_unknown_command(argv, self._server)}".strip()
         return error
 
 
-def is_about_data(argv: list[bytes], server: Server) -> bool:
-    """Whether `Replay` would run this command, rather than skip or refuse it."""
-    return argv[0].lower() not in _SKIPPED and not _refused_name(argv, server)
+def is_data_command(argv: list[bytes], server: Server) -> bool:
+    """Return whether a file may run this command, which means that it is neither skipped nor refused."""
+    return argv[0].lower() not in _SKIPPED and not _find_refused_name(argv, server)
 
 
-def _refused_name(argv: list[bytes], server: Server) -> str | None:
+def _find_refused_name(argv: list[bytes], server: Server) -> str | None:
+    """Return the command's name if it is not allowed in initial data, or else None."""
     entry = server.state.table.find(argv)
     if entry is None:
         return None
@@ -95,8 +97,8 @@ def _refused_name(argv: list[bytes], server: Server) -> str | None:
     return None
 
 
-def _error_in(reply: object) -> str | None:
-    """Commands such as TS.MADD report an error for each of their parts."""
+def _find_error(reply: object) -> str | None:
+    """Return the first error in a reply, or None. Commands such as TS.MADD put errors into a list."""
     parts = reply if isinstance(reply, list) else [reply]
     for part in parts:
         if isinstance(part, hiredis.ReplyError):

@@ -1,4 +1,4 @@
-"""Finds out from the nodes' own files which folders of a deployment hold its current data."""
+"""Uses the nodes' configuration files to find the folders that hold the current data of a deployment."""
 
 from __future__ import annotations
 
@@ -28,31 +28,32 @@ class _ClusterNode:
 
 
 def is_directory_of_up(root: Path) -> bool:
-    """Whether `up --dir` has used this directory."""
+    """Return whether `up --dir` has used this directory."""
     return (root / _UP_FILE).is_file()
 
 
-def current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, frozenset[int] | None]:
-    """One of the data `folders` in `root` for each shard, with the slots that it owns, if they are known.
+def find_current_folders(root: Path, folders: Sequence[Path]) -> dict[Path, frozenset[int] | None]:
+    """Choose one of `folders` for each shard, and return it with the shard's slots, or None if unknown.
 
     That is the primary's folder. A replica stands in for a primary whose data is missing. Raises OSError.
     """
-    nodes = [node for folder in folders if (node := _cluster_node(folder))]
+    nodes = [node for folder in folders if (node := _read_cluster_node(folder))]
     if nodes:
         known = {node.folder for node in nodes}
-        return {folder: None for folder in folders if folder not in known} | _shards(nodes)
-    primaries = [folder for folder in folders if not _REPLICA_OF.search(_configuration(folder))]
-    monitored = [folder for folder in folders if folder.name == _monitored_port(root)]
+        return {folder: None for folder in folders if folder not in known} | _choose_folder_per_shard(nodes)
+    primaries = [folder for folder in folders if not _REPLICA_OF.search(_read_conf_files(folder))]
+    monitored = [folder for folder in folders if folder.name == _read_monitored_port(root)]
     chosen = monitored or primaries or folders
     return dict.fromkeys(chosen[:1] if is_directory_of_up(root) else chosen)
 
 
-def _configuration(folder: Path) -> str:
+def _read_conf_files(folder: Path) -> str:
     return "\n".join(path.read_text("latin-1") for path in sorted(folder.glob("*.conf")) if path.is_file())
 
 
-def _cluster_node(folder: Path) -> _ClusterNode | None:
-    line = _MYSELF.search(_configuration(folder))
+def _read_cluster_node(folder: Path) -> _ClusterNode | None:
+    """Parse the `myself` line of the nodes.conf in a folder. Return None if there is none."""
+    line = _MYSELF.search(_read_conf_files(folder))
     if line is None:
         return None
     node_id, flags, primary_id, epoch, ranges = line.groups()
@@ -65,7 +66,8 @@ def _cluster_node(folder: Path) -> _ClusterNode | None:
     )
 
 
-def _shards(nodes: Sequence[_ClusterNode]) -> dict[Path, frozenset[int] | None]:
+def _choose_folder_per_shard(nodes: Sequence[_ClusterNode]) -> dict[Path, frozenset[int] | None]:
+    """Return the folder and slots of one node per shard, preferring primaries and newer epochs."""
     chosen: dict[Path, frozenset[int] | None] = {}
     shards: set[str] = set()
     claimed: set[int] = set()
@@ -79,11 +81,11 @@ def _shards(nodes: Sequence[_ClusterNode]) -> dict[Path, frozenset[int] | None]:
     return dict(sorted(chosen.items()))
 
 
-def _monitored_port(root: Path) -> str | None:
-    """The port of the primary that the sentinels in `root` have agreed on last."""
+def _read_monitored_port(root: Path) -> str | None:
+    """Return the primary's port from the newest sentinel configuration in `root`, or None."""
     views = []
     for folder in root.iterdir():
-        text = _configuration(folder)
+        text = _read_conf_files(folder)
         if monitor := _MONITOR.search(text):
             epoch = _EPOCH.search(text)
             views.append((int(epoch[1]) if epoch else 0, monitor[1]))

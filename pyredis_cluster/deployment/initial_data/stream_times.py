@@ -1,4 +1,4 @@
-"""Moves the times in a stream's consumer groups, so that entries and consumers stay equally idle."""
+"""Shifts the times in a stream's consumer groups, so that idle times stay the same after a reset."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ _STREAM_TYPES: Final = frozenset(
 
 
 def has_consumers(copy: Copy, limits: EncodingLimits) -> bool:
-    """Whether a key is a stream with consumers. O(size) for a stream, else O(1)."""
+    """Return whether a key is a stream with consumers. O(size) for a stream, else O(1)."""
     if copy.is_string or not isinstance(copy.content, bytes) or copy.content[0] not in _STREAM_TYPES:
         return False
-    return any(group.consumers for group in _stream_in(copy, limits).groups.values())
+    return any(group.consumers for group in _load_stream(copy, limits).groups.values())
 
 
-def with_later_times(copy: Copy, delay_ms: int, limits: EncodingLimits) -> Copy:
-    """The copy of a stream whose deliveries and consumers' requests were `delay_ms` later. O(size)."""
-    stream = _stream_in(copy, limits)
+def shift_consumer_times(copy: Copy, delay_ms: int, limits: EncodingLimits) -> Copy:
+    """Return a copy of a stream with all delivery and consumer times `delay_ms` later. O(size)."""
+    stream = _load_stream(copy, limits)
     for group in stream.groups.values():
         for consumer in group.consumers.values():
             consumer.seen_ms = max(consumer.seen_ms + delay_ms, 0)
@@ -42,7 +42,7 @@ def with_later_times(copy: Copy, delay_ms: int, limits: EncodingLimits) -> Copy:
     return copy._replace(content=dump_payload(stream, compress=False))
 
 
-def _stream_in(copy: Copy, limits: EncodingLimits) -> Stream:
+def _load_stream(copy: Copy, limits: EncodingLimits) -> Stream:
     payload = copy.content
     assert isinstance(payload, bytes)
     stream, _ = load_value(payload[0], payload, 1, limits, version=opcodes.REDIS_8_8_VERSION, now_ms=0)

@@ -1,1 +1,1 @@
-"""Nodes that have a process of their own each."""
+"""Nodes that each run in a separate process."""

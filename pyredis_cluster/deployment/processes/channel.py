@@ -1,4 +1,4 @@
-"""Calls functions in another process of this program, over a pair of pipes that nobody else has."""
+"""Calls functions in another process of this program, over a private pair of pipes."""
 
 from __future__ import annotations
 
@@ -16,10 +16,12 @@ from pyredis_cluster.server.errors import StateError
 
 
 class Channel:
-    """One end. Each has a `subject`, which is the first argument of the functions that the other one calls.
+    """One end of a two-way channel for remote calls.
 
-    Both streams are buffered. A thread reads `incoming`, because not every event loop can watch a pipe. At
-    its end, the thread calls `closed`, and all calls fail with StateError and the text that this returns.
+    `subject` is passed as the first argument to each function that the other end calls here.
+
+    Both streams are buffered. A thread reads `incoming`, because not every event loop can watch a pipe. When
+    the stream ends, the thread calls `closed`, and all calls raise StateError with the text that it returns.
     """
 
     def __init__(
@@ -38,10 +40,10 @@ class Channel:
         self._tasks: set[asyncio.Task[None]] = set()
         self.ended: asyncio.Future[str] = self._loop.create_future()
         """Gets the text that `closed` has returned."""
-        threading.Thread(target=self._read, args=(incoming, closed), daemon=True).start()
+        threading.Thread(target=self._read_messages, args=(incoming, closed), daemon=True).start()
 
     async def call(self, function: Callable[..., Any], *arguments: object) -> Any:
-        """Call a function there, await its result if necessary, and return that, or raise its exception."""
+        """Call a function in the other process, and return its result or raise its exception."""
         if self.ended.done():
             raise StateError(self.ended.result())
         number = next(self._numbers)
@@ -53,46 +55,59 @@ class Channel:
             del self._waiting[number]
 
     def tell(self, function: Callable[..., Any], *arguments: object) -> None:
-        """Call a function there, without waiting for it."""
+        """Call a function in the other process, without waiting for the result."""
         self._send(0, function, arguments)
 
     def _send(self, number: int, function: Callable[..., Any] | None, content: object) -> None:
-        """Send a call, or without a function the outcome of one."""
+        """Send a call with its arguments, or, if `function` is None, the outcome of call `number`."""
         data = pickle.dumps((number, function, content))
-        with contextlib.suppress(OSError, ValueError):  # The other process has ended, as `_read` notices.
+        with contextlib.suppress(
+            OSError, ValueError
+        ):  # The other process has ended, as `_read_messages` notices.
             self._outgoing.write(data)
             self._outgoing.flush()
 
-    def _read(self, incoming: IO[bytes], closed: Callable[[], str]) -> None:
+    def _read_messages(self, incoming: IO[bytes], closed: Callable[[], str]) -> None:
+        """Pass each incoming message to the event loop until the stream ends. This runs in its own thread."""
         # `call_soon_threadsafe` raises RuntimeError if this process is ending, and has closed its event loop.
         with contextlib.suppress(RuntimeError):
             with contextlib.suppress(EOFError, OSError, pickle.UnpicklingError), incoming:
                 while True:
-                    self._loop.call_soon_threadsafe(self._take, *pickle.load(incoming))
-            self._loop.call_soon_threadsafe(self._end, closed())
+                    self._loop.call_soon_threadsafe(self._handle_message, *pickle.load(incoming))
+            self._loop.call_soon_threadsafe(self._close, closed())
 
-    def _take(self, number: int, function: Callable[..., Any] | None, content: Any) -> None:
+    def _handle_message(self, number: int, function: Callable[..., Any] | None, content: Any) -> None:
+        """Start an incoming call, or deliver the outcome of one of our own calls."""
         if function is not None:
-            task = self._loop.create_task(self._answer(number, function, content))
+            task = self._loop.create_task(self._run_call(number, function, content))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         elif (waiting := self._waiting.get(number)) is not None and not waiting.done():
             result, error = content
-            waiting.set_result(result) if error is None else waiting.set_exception(error)
+            if error is None:
+                waiting.set_result(result)
+            else:
+                waiting.set_exception(error)
 
-    async def _answer(self, number: int, function: Callable[..., Any], arguments: tuple[object, ...]) -> None:
+    async def _run_call(
+        self, number: int, function: Callable[..., Any], arguments: tuple[object, ...]
+    ) -> None:
+        """Run a call from the other process, and send back its outcome unless `number` is 0."""
         outcome: tuple[Any, Exception | None]
         try:
             result = function(self._subject, *arguments)
-            outcome = await result if inspect.iscoroutine(result) else result, None
+            if inspect.iscoroutine(result):
+                result = await result
+            outcome = result, None
         except Exception as error:
             if not number:
                 raise
-            outcome = None, _portable(error)
+            outcome = None, _make_picklable(error)
         if number:
             self._send(number, None, outcome)
 
-    def _end(self, reason: str) -> None:
+    def _close(self, reason: str) -> None:
+        """Close the channel, and fail all pending calls with `reason`."""
         with contextlib.suppress(OSError):
             self._outgoing.close()
         self.ended.set_result(reason)
@@ -101,12 +116,13 @@ class Channel:
                 waiting.set_exception(StateError(reason))
 
 
-def _portable(error: Exception) -> Exception:
-    """A copy of an exception that `pickle` can restore, with its traceback as a note."""
+def _make_picklable(error: Exception) -> Exception:
+    """Return a copy of an exception that `pickle` can restore, with its traceback as a note."""
     copied: Exception
     try:
         copied = pickle.loads(pickle.dumps(error))
     except Exception:
-        copied = type(error).__mro__[1](str(error))
+        base_class = type(error).__mro__[1]
+        copied = base_class(str(error))
     copied.add_note("".join(traceback.format_exception(error)))
     return copied

@@ -1,4 +1,4 @@
-"""The stand-in for a node that has a process of its own."""
+"""A proxy for a node that runs in a separate process."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from pyredis_cluster.server.errors import StateError
 
 _T = TypeVar("_T")
 
-_PATIENCE_S: Final = 2.0
-"""A process that does not answer `look` within this time counts as paused."""
+_QUERY_LIMIT_S: Final = 2.0
+"""A process that does not answer `query` within this time counts as paused."""
 
 
 class Launched(NamedTuple):
@@ -34,10 +34,11 @@ class Launched(NamedTuple):
 
 
 class ProcessNode:
-    """A `Member` whose process lives as long as its server does. `launch` starts one for each start.
+    """A `Member` that runs in a separate process. Each start calls `launch` for a new process.
 
-    The process must have a `Channel` on its standard streams, whose subject is a `LocalNode`. `subject` is
-    that of this end. When a process has ended, `ended` gets this node, and whether `kill` was the cause.
+    The process must serve a `Channel` on its standard streams, with a `LocalNode` as the subject. `subject`
+    is the subject of our end. When the process exits, `ended` is called with this node and with whether
+    `kill` was the cause.
     """
 
     def __init__(
@@ -57,10 +58,10 @@ class ProcessNode:
         self._ended = ended
         self._is_killed = False
         self.exit_code = 0
-        """Of the last process that has ended; negative for a signal."""
-        self._begin()
+        """The exit code of the last process that has ended; negative for a signal."""
+        self._launch_process()
 
-    def _begin(self) -> None:
+    def _launch_process(self) -> None:
         process = self._process = self._launch()
         self._is_killed = False
 
@@ -87,23 +88,29 @@ class ProcessNode:
         return f"signal {-self.exit_code}" if self.exit_code < 0 else f"exit code {self.exit_code}"
 
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
-        """Call a function in the node's process. One that a signal has stopped goes on for that."""
+        """Call a function in the node's process.
+
+        Resume the process first, in case a signal has stopped it.
+        """
         if function is LocalNode.kill:
             self.kill()
-            return await self._until_down()
+            return await self._wait_for_exit()
         if not self.is_up and function in (LocalNode.start, LocalNode.restart, LocalNode.forget):
-            self._begin()
+            self._launch_process()
         elif self.is_up and sys.platform != "win32":
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signal.SIGCONT)
         result = await self._channel.call(function, *arguments)
-        return await self._until_down() if function is stop else result
+        return await self._wait_for_exit() if function is stop else result
 
-    async def look(self, function: Callable[[LocalNode], _T]) -> _T | None:
-        """Call a function that changes nothing. None if the node is down, or does not answer soon."""
+    async def query(self, function: Callable[[LocalNode], _T]) -> _T | None:
+        """Call a read-only function on the node.
+
+        Return None if the node is down or does not answer in time.
+        """
         with contextlib.suppress(TimeoutError, StateError):
-            async with asyncio.timeout(_PATIENCE_S):
-                result: _T | None = await self._channel.call(LocalNode.look, function)
+            async with asyncio.timeout(_QUERY_LIMIT_S):
+                result: _T | None = await self._channel.call(LocalNode.query, function)
                 return result
         return None
 
@@ -121,8 +128,8 @@ class ProcessNode:
 
     async def wait_until_ended(self) -> int:
         """Wait until the process has ended. Returns its exit code."""
-        await self._until_down()
+        await self._wait_for_exit()
         return self.exit_code
 
-    async def _until_down(self) -> None:
+    async def _wait_for_exit(self) -> None:
         await asyncio.shield(self._channel.ended)

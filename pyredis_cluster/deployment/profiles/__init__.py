@@ -1,1 +1,1 @@
-"""Profiles: what hosted services refuse, as data, and servers that behave like those services."""
+"""Profiles, which describe the limits of hosted services, and servers that enforce them."""

@@ -1,11 +1,11 @@
-"""Decides which rule of a profile a request breaks, for the servers and for the check alike."""
+"""Finds the rule of a profile that a request breaks. Both the servers and the provider check use this."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from pyredis_cluster.deployment.profiles.forms import refusal_of_form
+from pyredis_cluster.deployment.profiles.forms import find_form_error
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.protocol.slots import slots_of
 from pyredis_cluster.version import has
@@ -24,7 +24,7 @@ _CONTAINERS: Final = frozenset(
 
 
 class Breach(NamedTuple):
-    """A broken rule. `kind` is its name in a report, and `keys` are those of several slots."""
+    """A violation of a rule. `kind` is its name in reports, and `keys` are the keys of a slot violation."""
 
     kind: Literal[
         "refused_command",
@@ -44,38 +44,43 @@ class Breach(NamedTuple):
 
 
 def full_name(entry: Entry, argv: Request) -> str:
-    """A name such as `client|kill`, even before Redis 7.0, where a subcommand has the name of its command."""
+    """Return the command's name with its subcommand, such as `client|kill`, also for versions before 7.0."""
     name = entry.command.name.lower()
     if name in _CONTAINERS and len(argv) > 1 and not entry.subcommands:
         return f"{name}|{argv[1].decode('latin-1').lower()}"
     return name
 
 
-def _of_version(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
-    of, name = profile.version, full_name(entry, argv)
+def _find_version_breach(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
+    """Return a breach if the request uses a command or argument that the service's version lacks."""
+    version, name = profile.version, full_name(entry, argv)
     # A server of the service's version needs no help, and modules have versions of their own.
-    if of is None or of >= session.server.version or "." in name or not (rule := profile.rule("version")):
+    if version is None or version >= session.server.version or "." in name:
         return None
-    if not has(of, entry.command.since) and not name.endswith("|help"):
+    rule = profile.rule("version")
+    if rule is None:
+        return None
+    if not has(version, entry.command.since) and not name.endswith("|help"):
         return Breach("newer_command", rule)
-    error = refusal_of_form(of, name, argv) if entry.takes(len(argv)) else None
+    error = find_form_error(version, name, argv) if entry.takes(len(argv)) else None
     return Breach("newer_argument", rule, error=error) if error else None
 
 
-def of_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
-    """The first rule that a client's request breaks. Call this before the request runs."""
+def find_in_request(profile: Profile, session: Session, entry: Entry, argv: Request) -> Breach | None:
+    """Return the first rule that a client's request breaks, or None. Call this before the request runs."""
     name = full_name(entry, argv)
-    if rule := profile.refusing(name):
+    if rule := profile.find_refusing_rule(name):
         return Breach("refused_command", rule)
-    if breach := _of_version(profile, session, entry, argv):
+    if breach := _find_version_breach(profile, session, entry, argv):
         return breach
     if not entry.takes(len(argv)):
         return None
     if (rule := profile.rule("most_arguments")) and len(argv) - 1 > rule.value:
         return Breach("too_many_arguments", rule)
-    for directive in argv[2::2] if name == "config|set" else ():
-        if rule := profile.fixing(directive.decode("latin-1").lower()):
-            return Breach("fixed_setting", rule)
+    if name == "config|set":
+        for directive in argv[2::2]:
+            if rule := profile.find_fixing_rule(directive.decode("latin-1").lower()):
+                return Breach("fixed_setting", rule)
     if name in _SCRIPTS and argv[2] == b"0" and (rule := profile.rule("script_needs_key")):
         return Breach("keyless_script", rule)
     if (rule := profile.rule("one_slot")) and name not in rule.but:
@@ -87,21 +92,23 @@ def of_request(profile: Profile, session: Session, entry: Entry, argv: Request) 
     return None
 
 
-def of_script_call(
+def find_in_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> Breach | None:
-    """The first rule that the command `argv` breaks in the script that the request `script` has started."""
+    """Return the first rule that `argv` breaks, or None. `script` is the request that started its script."""
     name = full_name(entry, argv)
-    if rule := profile.refusing(name):
+    if rule := profile.find_refusing_rule(name):
         return Breach("refused_command", rule)
-    if breach := _of_version(profile, caller, entry, argv):
+    if breach := _find_version_breach(profile, caller, entry, argv):
         return breach
     if (rule := profile.rule("refuse_in_scripts")) and (
         name in rule.value or name.partition("|")[0] in rule.value
     ):
         return Breach("refused_in_script", rule)
     if rule := profile.rule("script_stays_in_slot"):
-        declared, keys = script[3 : 3 + int(script[2])], routed_keys(caller, entry, argv)
+        key_count = int(script[2])
+        declared = script[3 : 3 + key_count]
+        keys = routed_keys(caller, entry, argv)
         if keys and not slots_of(keys) <= slots_of(declared):
             return Breach("undeclared_key", rule, [*declared[:1], *keys])
     return None

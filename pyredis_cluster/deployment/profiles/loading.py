@@ -1,4 +1,4 @@
-"""Reads a profile: one of `data/` by its name, or a user's file by its path."""
+"""Loads a built-in profile from `data/` by its name, or a user's profile by its path."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pyredis_cluster.deployment.profiles.profile import (
     Profile,
     ProfileError,
     Rule,
-    line_of,
+    format_config_line,
 )
 from pyredis_cluster.module_finder import optional_modules
 from pyredis_cluster.version import RELEASES, is_valkey
@@ -43,9 +43,9 @@ _KINDS: Final[dict[str, type]] = {
     "failover": str,
     "version": str,
 }
-_OF_RULE: Final = _KINDS | {"source": str, "date": datetime.date, "error": str, "fix": str, "but": list}
-_OF_FILE: Final[dict[str, type]] = {"title": str, "like": str, "rule": list}
-_WITH_ERROR: Final = (
+_RULE_KEYS: Final = _KINDS | {"source": str, "date": datetime.date, "error": str, "fix": str, "but": list}
+_FILE_KEYS: Final[dict[str, type]] = {"title": str, "like": str, "rule": list}
+_KINDS_WITH_ERROR: Final = (
     "refuse",
     "refuse_in_scripts",
     "one_slot",
@@ -61,45 +61,50 @@ _TYPES: Final = {
     str: "a text in quotes",
     datetime.date: "a date such as 2026-12-27, without quotes",
 }
-_OF_DEPLOYMENT: Final = frozenset({"port", "tls-port", "bind", "dir", "cluster-enabled", "replicaof"})
+_DEPLOYMENT_DIRECTIVES: Final = frozenset({"port", "tls-port", "bind", "dir", "cluster-enabled", "replicaof"})
 _is_header = re.compile(r"\s*\[\[\s*rule\s*\]\]").match
 
 
-def built_in() -> list[str]:
-    """The names of the profiles that come with this package."""
+def list_built_in_profiles() -> list[str]:
+    """Return the names of the profiles that come with this package."""
     return sorted(path.stem for path in DATA.glob(f"*{SUFFIX}"))
 
 
 def load_profile(name: str) -> Profile:
-    """The profile `NAME` or `NAME@VERSION`, or that in a `.toml` file. Raises ProfileError."""
+    """Load a profile by `NAME`, by `NAME@VERSION`, or from a `.toml` file. Raises ProfileError."""
     if name.lower().endswith(SUFFIX):
-        return _Reader(Path(name), _command_test()).profile()
+        return _ProfileReader(Path(name), _make_command_checker()).read_profile()
     service, at, version = name.partition("@")
-    if at and service in built_in():
+    if at and service in list_built_in_profiles():
         return load_profile(service).at_version(version)
-    if name not in built_in():
-        raise ProfileError(
-            f"there is no profile {name!r}; choose from {', '.join(built_in())}, or a {SUFFIX} file"
-        )
+    if name not in list_built_in_profiles():
+        choices = ", ".join(list_built_in_profiles())
+        raise ProfileError(f"there is no profile {name!r}; choose from {choices}, or a {SUFFIX} file")
     # Checking the names of commands would import their handlers. The tests do that for these files.
-    return _Reader(DATA / f"{name}{SUFFIX}", lambda _: True).profile()
+    return _ProfileReader(DATA / f"{name}{SUFFIX}", lambda _: True).read_profile()
 
 
-def _command_test() -> Callable[[str], bool]:
-    """A function that tells whether any version or module has a command such as `client|kill`."""
+def _make_command_checker() -> Callable[[str], bool]:
+    """Return a function that tells whether any version or module has a command such as `client|kill`."""
     newest = {is_valkey(of): of for of in sorted(RELEASES)}
     tables = [commands_for(of) for of in newest.values()]
-    of_modules = b" ".join(module.command_names.encode() for module in optional_modules()).lower().split()
+    module_commands = (
+        b" ".join(module.command_names.encode() for module in optional_modules()).lower().split()
+    )
 
     def exists(command: str) -> bool:
         name, _, subcommand = command.encode().partition(b"|")
         found = [table[name] for table in tables if name in table]
-        return name in of_modules or any(not subcommand or subcommand in each.subcommands for each in found)
+        return name in module_commands or any(
+            not subcommand or subcommand in each.subcommands for each in found
+        )
 
     return exists
 
 
-class _Reader:
+class _ProfileReader:
+    """Parses and validates one profile file. Errors name the file and the line."""
+
     def __init__(self, path: Path, is_command: Callable[[str], bool]) -> None:
         self._path = path
         self._is_command = is_command
@@ -114,11 +119,11 @@ class _Reader:
             raise ProfileError(f"{path}: {error}") from None
         self._lines = text.split("\n")
 
-    def profile(self) -> Profile:
-        self._check_keys(self._file, _OF_FILE)
+    def read_profile(self) -> Profile:
+        self._check_keys(self._file, _FILE_KEYS)
         like = self._file.get("like")
         if like is not None:
-            self._check_choice(like, built_in())
+            self._check_choice(like, list_built_in_profiles())
         base = load_profile(like) if like is not None else Profile(self._path.stem, ())
         headers = [at for at, line in enumerate(self._lines) if _is_header(line)]
         rules = []
@@ -126,22 +131,23 @@ class _Reader:
             self._first_line = headers[at] if at < len(headers) else 0
             if not isinstance(table, dict):
                 self._fail("rule", "each rule begins with the line [[rule]]")
-            rules.append(self._rule(table))
+            rules.append(self._parse_rule(table))
         if not (rules or base.rules):
             self._fail("", "there is neither a [[rule]] nor `like`")
         return Profile(self._file.get("title", base.title), [*base.rules, *rules])
 
-    def _rule(self, table: dict[str, Any]) -> Rule:
-        self._check_keys(table, _OF_RULE | {"mend": str})
+    def _parse_rule(self, table: dict[str, Any]) -> Rule:
+        self._check_keys(table, _RULE_KEYS | {"mend": str})
         if "mend" in table and table.setdefault("fix", table["mend"]) != table["mend"]:
             self._fail("mend", "`mend` is the old name of `fix`: keep only one of them")
         kinds = [key for key in table if key in _KINDS]
         if len(kinds) != 1:
-            self._fail("".join(kinds[1:2]), f"a rule needs exactly one of {', '.join(_KINDS)}")
+            second_kind = kinds[1] if kinds else ""
+            self._fail(second_kind, f"a rule needs exactly one of {', '.join(_KINDS)}")
         kind = kinds[0]
         if not (table.get("source", "").strip() and "date" in table):
             self._fail("", "a rule needs its `source`, and the `date` on which that was read")
-        for key, of_kinds in (("but", ("one_slot",)), ("error", _WITH_ERROR)):
+        for key, of_kinds in (("but", ("one_slot",)), ("error", _KINDS_WITH_ERROR)):
             if key in table and kind not in of_kinds:
                 self._fail(key, f"`{key}` has no effect beside `{kind}`")
         if "error" in table and not re.match(r"[A-Z]+ ", table["error"]):
@@ -149,37 +155,48 @@ class _Reader:
         for field in re.findall(r"\{(\w+)\}", table.get("error", "")):
             self._check_choice(field, ("command", "key", "slot", "other_key", "other_slot"))
         texts = {key: table[key] for key in ("source", "date", "error", "fix") if key in table}
-        return Rule(kind, self._value(kind, table[kind]), but=self._commands(table.get("but", ())), **texts)
+        return Rule(
+            kind,
+            self._parse_value(kind, table[kind]),
+            but=self._parse_commands(table.get("but", ())),
+            **texts,
+        )
 
-    def _value(self, kind: str, value: Any) -> object:
+    def _parse_value(self, kind: str, value: Any) -> object:
+        """Validate the value of a rule of this `kind`, and return it in normal form."""
         if kind in ("refuse", "accept", "refuse_in_scripts"):
-            return self._commands(value)
+            return self._parse_commands(value)
         if kind in ("fixed", "defaults"):
-            return dict(self._setting(name, each) for name, each in value.items())
+            return dict(self._parse_setting(name, each) for name, each in value.items())
         if kind == "most_arguments" and value < 0:
             self._fail(kind, "`most_arguments` must be positive, or 0 for no limit")
         if kind in ("failover", "version"):
             self._check_choice(value, FAILOVERS if kind == "failover" else VERSIONS)
-        for shape in value if kind == "shapes" else ():
-            self._check_choice(str(shape), SHAPES)
+        if kind == "shapes":
+            for shape in value:
+                self._check_choice(str(shape), SHAPES)
         return value
 
-    def _commands(self, texts: Collection[object]) -> tuple[str, ...]:
+    def _parse_commands(self, texts: Collection[object]) -> tuple[str, ...]:
+        """Convert names such as `CLIENT KILL` to `client|kill`, and check that the commands exist."""
         names = tuple("|".join(str(text).lower().split()) for text in texts)
         for text, name in zip(texts, names, strict=True):
             if not self._is_command(name):
                 self._fail(str(text), f"there is no command {text!r}")
         return names
 
-    def _setting(self, name: str, value: object) -> tuple[str, str]:
-        text = ("no", "yes")[value] if isinstance(value, bool) else str(value)
+    def _parse_setting(self, name: str, value: object) -> tuple[str, str]:
+        """Validate a directive with its value, and return its canonical name and the value as text."""
+        text = str(value)
+        if isinstance(value, bool):
+            text = "yes" if value else "no"
         directive = find(name.encode())
         if directive is None:
             self._fail(name, f"there is no directive {name!r}")
-        if directive.name in _OF_DEPLOYMENT:
+        if directive.name in _DEPLOYMENT_DIRECTIVES:
             self._fail(name, f"{name} cannot be set in a profile")
         try:
-            load_text(line_of(name, text))
+            load_text(format_config_line(name, text))
         except ConfigFileError as error:
             self._fail(name, f"{name} {text!r}: {error.reason}")
         return directive.name, text
@@ -197,7 +214,7 @@ class _Reader:
             self._fail(word, f"{word!r} is unknown here; did you mean {' or '.join(similar)}?")
 
     def _fail(self, word: str, reason: str) -> NoReturn:
-        """Raise ProfileError for the first line of the present rule that has `word`."""
+        """Raise ProfileError, pointing to the first line of the current rule that contains `word`."""
         has_word = re.compile(rf"(?!\s*#).*(?<![\w-]){re.escape(word)}(?![\w-])").match
         later = range(self._first_line, len(self._lines))
         at = next((at for at in later if word and has_word(self._lines[at])), self._first_line)

@@ -27,7 +27,7 @@ FAILOVERS: Final = {
 }
 """What becomes of old connections."""
 VERSIONS: Final = {"6.0": "6.0.14"} | {name_of(of): release for of, release in RELEASES.items()}
-"""The versions that a service can have, and their releases. 6.0 is 6.2 without the additions of that."""
+"""The versions that a service can have, and their releases. 6.0 is emulated as 6.2 without its additions."""
 _VERSION_DIRECTIVES: Final = frozenset({"redis-version", "valkey-version"})
 
 
@@ -37,7 +37,7 @@ class ProfileError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A `[[rule]]` of a file. `kind` is the key that says what it is about, and `value` the value of that.
+    """One `[[rule]]` of a profile. `kind` is its main key, such as `refuse`, and `value` is that key's value.
 
     Commands are named as in COMMAND INFO: `client|kill`. `but` has those that `one_slot` leaves out.
     """
@@ -75,39 +75,42 @@ class Profile:
         """None if the profile leaves the version open."""
 
     def at_version(self, name: str) -> Profile:
-        """This profile with a key of `VERSIONS` as its version. Raises ProfileError."""
+        """Return a copy of this profile with the version `name`, a key of `VERSIONS`. Raises ProfileError."""
         if name not in VERSIONS:
             raise ProfileError(f"there is no version {name!r}; choose from {', '.join(VERSIONS)}")
         chosen = Rule("version", name, "the version that you chose", datetime.date.today())
         return Profile(self.title, [*self.rules, chosen])
 
-    def beside(self, directives: Mapping[str, object]) -> Profile:
-        """This profile with the version that a user's directives select, if any. Raises ProfileError."""
+    def with_version_from(self, directives: Mapping[str, object]) -> Profile:
+        """Return this profile with the version that the user's directives select, if any.
+
+        Raises ProfileError.
+        """
         if directives.get("valkey-version", "none") != "none":
             return self.at_version(f"valkey-{directives['valkey-version']}")
         return self.at_version(str(directives["redis-version"])) if "redis-version" in directives else self
 
-    def release_instead_of(self, emulated: Version) -> str:
-        """The release that a server reports if it is newer than the service; else empty.
+    def choose_reported_release(self, emulated: Version) -> str:
+        """Return the service's release if it is older than the `emulated` version, or else an empty text.
 
-        Libraries choose their commands by it.
+        The server reports this release, because client libraries choose their commands by it.
         """
         if self.version is None or self.version >= emulated or is_valkey(self.version):
             return ""
         return VERSIONS[name_of(self.version)]
 
     def rule(self, kind: str) -> Rule | None:
-        """The rule of a kind such as `one_slot`; None if there is none, or if it is turned off."""
+        """Return the rule of a kind such as `one_slot`, or None if there is none, or if it is turned off."""
         rule = self._others.get(kind)
         return rule if rule is not None and rule.value else None
 
-    def refusing(self, command: str) -> Rule | None:
-        """The rule that refuses a command or subcommand, if any."""
+    def find_refusing_rule(self, command: str) -> Rule | None:
+        """Return the rule that refuses a command or subcommand, if any."""
         rule = self._commands.get(command) or self._commands.get(command.partition("|")[0])
         return rule if rule is not None and rule.kind == "refuse" else None
 
-    def fixing(self, directive: str) -> Rule | None:
-        """The rule by which a directive cannot be changed, if any."""
+    def find_fixing_rule(self, directive: str) -> Rule | None:
+        """Return the rule that forbids changing a directive, if any."""
         rule = self._settings.get(directive)
         return rule if rule is not None and rule.kind == "fixed" else None
 
@@ -116,16 +119,23 @@ class Profile:
         """The directives of the service, fixed or not, with its version."""
         settings = {name: rule.value[name] for name, rule in self._settings.items()}
         if self.version is not None:
-            for name in _VERSION_DIRECTIVES | ({"modules"} if is_valkey(self.version) else set()):
-                if not self.fixing(name):
+            overridden = set(_VERSION_DIRECTIVES)
+            if is_valkey(self.version):
+                overridden.add("modules")
+            for name in overridden:
+                if not self.find_fixing_rule(name):
                     settings.pop(name, None)
-            settings.setdefault(*directive_for(name_of(max(self.version, min(RELEASES)))))
+            emulated = max(self.version, min(RELEASES))
+            directive, value = directive_for(name_of(emulated))
+            settings.setdefault(directive, value)
         return settings
 
     @property
     def additions(self) -> dict[str, str]:
-        """The settings that give the ordinary servers of a check all commands of the service."""
-        names = {"modules", *(_VERSION_DIRECTIVES if (self.version or DEFAULT) > DEFAULT else ())}
+        """The modules and the version that the check's servers need to have all the service's commands."""
+        names = {"modules"}
+        if self.version is not None and self.version > DEFAULT:
+            names |= _VERSION_DIRECTIVES
         if self.version is not None and shipped_with(self.version):
             names.remove("modules")
         return {name: value for name, value in self.settings.items() if name in names}
@@ -133,12 +143,12 @@ class Profile:
     @property
     def lines(self) -> bytes:
         """`settings` as lines of redis.conf."""
-        return b"\n".join(line_of(name, value) for name, value in self.settings.items())
+        return b"\n".join(format_config_line(name, value) for name, value in self.settings.items())
 
     def require_fixed_settings(self, config: Config) -> None:
         """Raise ProfileError if `config` has another value for a directive that the service has fixed."""
         own = load_text(self.lines)
-        for name in filter(self.fixing, self.settings):
+        for name in filter(self.find_fixing_rule, self.settings):
             if config.value(name) != own.value(name):
                 raise ProfileError(f"{name} cannot be changed: on {self.title} it is {self.settings[name]!r}")
 
@@ -148,8 +158,11 @@ class Profile:
         rule = self.rule("shapes")
         return tuple(rule.value) if rule is not None else ("replicated",)
 
-    def shape_among(self, *wanted: str) -> str:
-        """The first of these shapes that the service offers. Raises ProfileError."""
+    def require_shape(self, *wanted: str) -> str:
+        """Return the first of the `wanted` shapes that the service offers.
+
+        Raise ProfileError if it offers none.
+        """
         if offered := [shape for shape in wanted if shape in self.shapes]:
             return offered[0]
         has = " or ".join(SHAPES[shape] for shape in self.shapes)
@@ -157,16 +170,16 @@ class Profile:
 
     @property
     def failover(self) -> str:
-        """A key of `FAILOVERS`."""
+        """What happens to old connections after a failover, as a key of `FAILOVERS`."""
         rule = self.rule("failover")
         return rule.value if rule is not None else "close"
 
     @property
     def old_connections(self) -> Literal["keep", "close"]:
-        """What the endpoint does with them when it moves."""
+        """Whether the endpoint keeps or closes its connections when it moves to another node."""
         return "close" if self.failover == "close" else "keep"
 
 
-def line_of(directive: str, value: str) -> bytes:
-    """A line of redis.conf."""
+def format_config_line(directive: str, value: str) -> bytes:
+    """Format a directive and its value as a line of redis.conf."""
     return b"%b %b" % (directive.encode(), quote_word(value.encode()))

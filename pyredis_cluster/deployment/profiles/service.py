@@ -1,11 +1,11 @@
-"""Lets a server refuse what the service of a profile refuses."""
+"""Makes a server refuse the requests that the hosted service of a profile refuses."""
 
 from __future__ import annotations
 
 import re
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.events.request_texts import one_of_each_slot
+from pyredis_cluster.deployment.events.request_texts import pick_one_key_per_slot
 from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.deployment.profiles import breaches
 from pyredis_cluster.execution.clients.gate_bits import GATE_UNAUTHENTICATED
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
 
-_OF_NODES: Final = frozenset({"psync", "replconf", "restore-asking"})
+_NODE_COMMANDS: Final = frozenset({"psync", "replconf", "restore-asking"})
 _ERRORS: Final = {
     "refused_command": UNKNOWN_IN_SCRIPT,
     "newer_command": UNKNOWN_IN_SCRIPT,
@@ -38,50 +38,62 @@ _ERRORS: Final = {
     "transaction": CROSS_SLOT,
     "undeclared_key": CROSS_SLOT_IN_SCRIPT,
 }
-"""For rules without `error`."""
+"""The default error for each kind of breach, for rules without `error`."""
 _FIELD: Final = re.compile(rb"\{\w+\}")
 
 
 class ProfiledService:
-    """The `Service` of the node that has `own_port`. Other nodes and our own tools are refused nothing."""
+    """Enforces a profile on the node that has `own_port`. Other nodes and our own tools are exempt."""
 
     def __init__(self, profile: Profile, own_port: int) -> None:
         self._profile = profile
         self._own_address_end = f":{own_port}"
 
     def refusal(self, session: Session, entry: Entry, argv: Request) -> CommandError | None:
-        """The error for a client's request; None if it may run."""
+        """Return the error for a client's request, or None if it may run."""
         name = breaches.full_name(entry, argv)
-        is_of_node = name in _OF_NODES and session.local_address.endswith(self._own_address_end)
-        if is_of_node or _is_inside(session) or (name == "client|setname" and argv[2:] == [TOOL_NAME]):
+        is_from_node = name in _NODE_COMMANDS and session.local_address.endswith(self._own_address_end)
+        if (
+            is_from_node
+            or _is_internal_client(session)
+            or (name == "client|setname" and argv[2:] == [TOOL_NAME])
+        ):
             return None
-        breach = breaches.of_request(self._profile, session, entry, argv)
+        breach = breaches.find_in_request(self._profile, session, entry, argv)
         if (
             breach is not None
             and breach.kind in ("refused_command", "newer_command")
             and not breach.rule.error
         ):
             container = name.partition("|")[0]
-            if container == name or self._profile.refusing(container):
+            if container == name or self._profile.find_refusing_rule(container):
                 return session.server.refusals.unknown_command(argv)
             if not has(session.server.version, "7.0"):
                 return former_subcommand_syntax(argv)
             return unknown_subcommand(container, argv[1])
         if session.gate & GATE_UNAUTHENTICATED and not (breach and breach.kind == "refused_command"):
             return None
-        return _error(breach, argv) if breach is not None else self._end_writer(session, entry)
+        return (
+            _make_error(breach, argv)
+            if breach is not None
+            else self._disconnect_if_writing_to_replica(session, entry)
+        )
 
     def refusal_in_script(
         self, caller: Session, script: Request, entry: Entry, argv: Request
     ) -> CommandError | None:
-        """The error for a command of a script; None if it may run."""
-        if _is_inside(caller):
+        """Return the error for a command of a script, or None if it may run."""
+        if _is_internal_client(caller):
             return None
-        breach = breaches.of_script_call(self._profile, caller, script, entry, argv)
-        return _error(breach, script) if breach is not None else self._end_writer(caller, entry)
+        breach = breaches.find_in_script_call(self._profile, caller, script, entry, argv)
+        return (
+            _make_error(breach, script)
+            if breach is not None
+            else self._disconnect_if_writing_to_replica(caller, entry)
+        )
 
-    def _end_writer(self, session: Session, entry: Entry) -> CommandError | None:
-        """If the service closes clients that write to a replica, do that after the error, and return it."""
+    def _disconnect_if_writing_to_replica(self, session: Session, entry: Entry) -> CommandError | None:
+        """Disconnect a client that writes to a replica, if the service does so. Return the READONLY error."""
         server = session.server
         if not entry.is_write or self._profile.failover != "close_on_write" or server.cluster is not None:
             return None
@@ -92,14 +104,15 @@ class ProfiledService:
         return error
 
 
-def _is_inside(session: Session) -> bool:
+def _is_internal_client(session: Session) -> bool:
     return session.obeys or type(session.connection) is LocalClient or session.name == TOOL_NAME
 
 
-def _error(breach: breaches.Breach, argv: Request) -> CommandError:
+def _make_error(breach: breaches.Breach, argv: Request) -> CommandError:
+    """Return the error reply for a breach: the rule's own text with its fields filled in, or the default."""
     if not breach.rule.error:
         return breach.error or _ERRORS[breach.kind]
     fields = {b"{command}": argv[0].lower()}
-    for prefix, key in zip((b"", b"other_"), one_of_each_slot(breach.keys), strict=False):
+    for prefix, key in zip((b"", b"other_"), pick_one_key_per_slot(breach.keys), strict=False):
         fields |= {b"{%bkey}" % prefix: key, b"{%bslot}" % prefix: b"%d" % key_slot(key)}
     return CommandError(_FIELD.sub(lambda field: fields.get(field[0], field[0]), breach.rule.error.encode()))

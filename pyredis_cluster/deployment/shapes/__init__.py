@@ -1,1 +1,1 @@
-"""The life cycle of a deployment, in a class for each shape. It is the same wherever the nodes run."""
+"""The life cycle of a deployment, with one class for each shape: single server, replicated and cluster."""

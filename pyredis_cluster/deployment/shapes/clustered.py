@@ -1,4 +1,4 @@
-"""A cluster."""
+"""The life cycle of a cluster."""
 
 from __future__ import annotations
 
@@ -12,14 +12,20 @@ from pyredis_cluster.cluster.initial_config import initial_nodes_confs
 from pyredis_cluster.deployment.cluster import founding, membership
 from pyredis_cluster.deployment.cluster.slot_migration import (
     MigrationSteps,
-    begun_target,
-    owner_of,
-    whole_owner,
+    find_migration_target,
+    find_slot_owner,
+    settle_slot_owner,
 )
-from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, has_same_owners
-from pyredis_cluster.deployment.node import LocalNode, driver_of, is_replica
+from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data, has_same_owners
+from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver, is_replica
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
-from pyredis_cluster.deployment.readiness import State, View, are_serving, are_shown, state_of
+from pyredis_cluster.deployment.readiness import (
+    ClusterView,
+    NodeState,
+    are_replicas_listed,
+    are_serving,
+    read_state,
+)
 from pyredis_cluster.deployment.shapes.single import Deployment
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.execution.maintenance.replacement import Schedule
@@ -31,84 +37,95 @@ _ANNOUNCE_S: Final = 1.0
 
 
 class Clustered(Deployment[MemberT]):
-    """In a new cluster, the first nodes are primaries, and the others their replicas, spread evenly."""
+    """A cluster.
+
+    At first, `primary_count` nodes are primaries, and the rest are spread evenly as replicas.
+    """
 
     def __init__(self, node_host: NodeHost[MemberT], nodes: Sequence[MemberT], primary_count: int) -> None:
         super().__init__(node_host, nodes)
         self._primary_count = primary_count
-        self._first_nodes_conf: Sequence[str] = ()
-        self._first_view: View = {}
+        self._initial_nodes_conf: Sequence[str] = ()
+        self._initial_view: ClusterView = {}
         self._by_port = {node.port: node for node in nodes}
         """All nodes that the cluster has had, since a snapshot may bring one back."""
-        self._held: list[Any] = []
+        self._held_migrations: list[Any] = []
         """The atomic migrations that `half_migrate` has begun."""
         self.is_half_founded = False
         """Whether new nodes.conf files were written, but not all nodes have started with them."""
 
     async def start(self) -> None:
         await super().start()
-        self._first_view = copy.deepcopy((await self.nodes[0].call(state_of)).view)
+        self._initial_view = copy.deepcopy((await self.nodes[0].call(read_state)).view)
 
     async def _launch(self, nodes_conf: Sequence[str] = ()) -> None:
-        """Start the nodes. If none has a nodes.conf, they get these texts, or those of a new cluster."""
-        self._held.clear()
-        await self._each(self.nodes, _prepare)
-        is_new = self.is_half_founded = all(await self._each(self.nodes, founding.is_new))
+        """Start the nodes.
+
+        If none has a nodes.conf yet, write `nodes_conf`, or the files of a new cluster.
+        """
+        self._held_migrations.clear()
+        await self._call_each(self.nodes, _prepare)
+        is_new = self.is_half_founded = all(await self._call_each(self.nodes, founding.is_new))
         if is_new:
-            if not self._first_nodes_conf:
-                described = await self._each(self.nodes, founding.describe)
-                self._first_nodes_conf = initial_nodes_confs(
+            if not self._initial_nodes_conf:
+                described = await self._call_each(self.nodes, founding.describe_new_node)
+                self._initial_nodes_conf = initial_nodes_confs(
                     described, self._primary_count, self.node_host.random
                 )
-            for node, text in zip(self.nodes, nodes_conf or self._first_nodes_conf, strict=True):
+            for node, text in zip(self.nodes, nodes_conf or self._initial_nodes_conf, strict=True):
                 await node.call(founding.write_nodes_conf, text)
-        await self._each(self.nodes, founding.start_patiently, is_new)
-        await self._each(self.nodes, founding.lose_patience)
+        await self._call_each(self.nodes, founding.start_without_failure_detection, is_new)
+        await self._call_each(self.nodes, founding.enable_failure_detection)
         self.is_half_founded = False
-        await self._until_started(are_serving, self.nodes)
-        await until(self._show_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
+        await self._wait_during_start(are_serving, self.nodes)
+        await until(self._announce_replicas, self.node_host.start_limit_s, "CLUSTER SLOTS shows all replicas")
 
-    async def _show_replicas(self) -> bool:
-        """Let the replicas get an offset, and then announce it. Returns whether all nodes have heard that."""
+    async def _announce_replicas(self) -> bool:
+        """Give the replicas an offset above 0, and announce it. Return whether all nodes now list them."""
+
+        def replicas_list_themselves(states: Sequence[NodeState]) -> bool:
+            return all(are_replicas_listed([state]) for state in states)
+
         with contextlib.suppress(TimeoutError):
-            for holds in (lambda states: all(are_shown([each]) for each in states), are_shown):
-                await self._each(self.nodes, founding.hasten)
-                await self._until_started(holds, self.nodes, _ANNOUNCE_S)
+            for holds in (replicas_list_themselves, are_replicas_listed):
+                await self._call_each(self.nodes, founding.announce_offset)
+                await self._wait_during_start(holds, self.nodes, _ANNOUNCE_S)
             return True
         return False
 
     async def _wait_ready(self, limit_s: float) -> None:
         await until(self.is_ready, limit_s, "the cluster is ready")
 
-    async def _clear_used_shards(self, states: Sequence[State]) -> None:
+    async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
         await membership.allow_elections(self.nodes)
         await super()._clear_used_shards(states)
 
-    def _have_first_roles(self, states: Sequence[State]) -> bool:
-        return are_serving(states) and all(each.view == self._first_view for each in states)
+    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
+        return are_serving(states) and all(each.view == self._initial_view for each in states)
 
     async def snapshot(self) -> ClusterSnapshot:
         """Copy all keys, and the roles and slots of the nodes. O(data). Raises RuntimeError."""
-        if not await self._is_whole():
+        if not await self._is_up_and_ready():
             raise StateError("there is no snapshot of a cluster that is not whole: wait until it is ready")
-        return ClusterSnapshot(
-            tuple(node.port for node in self.nodes),
-            tuple(await self._each(self.nodes, _nodes_conf)),
-            tuple(
-                [None if await n.call(is_replica) else await n.call(LocalNode.snapshot) for n in self.nodes]
-            ),
-        )
+        ports = tuple(node.port for node in self.nodes)
+        nodes_conf = tuple(await self._call_each(self.nodes, _render_nodes_conf))
+        data: list[Data | None] = []
+        for node in self.nodes:
+            data.append(None if await node.call(is_replica) else await node.call(LocalNode.snapshot))
+        return ClusterSnapshot(ports, nodes_conf, tuple(data))
 
-    async def _is_whole(self) -> bool:
+    async def _is_up_and_ready(self) -> bool:
         return self.running == self.nodes and await self.is_ready()
 
     async def restore(self, snapshot: ClusterSnapshot) -> None:
-        """Return to the data, roles and slots of a snapshot. If roles or slots differ, all start again."""
+        """Restore the data, roles and slots of a snapshot. If roles or slots differ, restart all nodes."""
         await self.heal()
-        if not await self._is_as_of(snapshot):
-            self._require_own("cannot return to other roles or slots, because that would delete their files")
+        if not await self._has_topology_of(snapshot):
+            self._require_temporary_nodes(
+                "cannot return to other roles or slots, because that would delete their files"
+            )
             if self._by_port.keys() >= set(snapshot.ports):
-                await self._take_nodes([self._by_port[port] for port in snapshot.ports])
+                await self._set_nodes([self._by_port[port] for port in snapshot.ports])
             elif (count := len(snapshot.ports)) != len(self.nodes):  # The snapshot is of another cluster.
                 raise UnsupportedError(f"a cluster of {count} nodes cannot be had on {len(self.nodes)}")
             nodes_conf = snapshot.nodes_conf_at([node.port for node in self.nodes])
@@ -117,23 +134,33 @@ class Clustered(Deployment[MemberT]):
         for node, data in zip(self.nodes, snapshot.data, strict=True):
             if data is not None:
                 await node.call(LocalNode.restore, data)
-        await self._catch_up()
+        await self._wait_for_replicas()
 
-    async def _is_as_of(self, snapshot: ClusterSnapshot) -> bool:
+    async def _has_topology_of(self, snapshot: ClusterSnapshot) -> bool:
+        """Return whether the cluster is ready, and has the same nodes, roles and slots as `snapshot`."""
         return (
             tuple(node.port for node in self.nodes) == snapshot.ports
-            and await self._is_whole()
-            and all(map(has_same_owners, await self._each(self.nodes, _nodes_conf), snapshot.nodes_conf))
+            and await self._is_up_and_ready()
+            and all(
+                map(
+                    has_same_owners,
+                    await self._call_each(self.nodes, _render_nodes_conf),
+                    snapshot.nodes_conf,
+                )
+            )
         )
 
     async def primaries(self) -> list[MemberT]:
-        """The nodes that run and see themselves as primaries."""
-        return [node for node in self.nodes if await node.look(is_replica) is False]
+        """Return the running nodes that see themselves as primaries."""
+        return [node for node in self.nodes if await node.query(is_replica) is False]
 
     async def add_node(self, primary: MemberT | None = None) -> MemberT:
-        """Start a primary without slots, or a replica, which may still be copying the data afterwards."""
+        """Add a primary without slots, or a replica of `primary`.
+
+        A replica may still be syncing on return.
+        """
         others = self.running
-        primary_id = await primary.call(membership.id_of) if primary is not None else ""
+        primary_id = await primary.call(membership.get_node_id) if primary is not None else ""
         if primary is not None and await primary.call(is_replica):
             raise CommandError("ERR I can only replicate a master, not a replica.")
         node = await self._start_new_node()
@@ -145,17 +172,19 @@ class Clustered(Deployment[MemberT]):
 
     async def remove_node(self, node: MemberT) -> None:
         others = [each for each in self.running if each is not node]
-        known = await others[0].call(_find, node.port) if others else None
+        known = await others[0].call(_find_known_node, node.port) if others else None
         if known is None:
             raise UnsupportedError("no other node runs that knows this one")
         node_id, is_needed = known
         if is_needed:
             raise UnsupportedError("a primary with slots or replicas cannot be removed: move these first")
-        await self._drop(node)
-        await membership.forget(node_id, others)
+        await self._kill_and_remove(node)
+        await membership.forget_node(node_id, others)
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
-        self._require_own("cannot be added or replaced, because it remembers the ports of the nodes")
+        self._require_temporary_nodes(
+            "cannot be added or replaced, because it remembers the ports of the nodes"
+        )
         if self.endpoint is None:
             await node.call(membership.require_notifications)
         successor, closed = await membership.replace_in_cluster(node, self.nodes, self.add_node, schedule)
@@ -171,30 +200,38 @@ class Clustered(Deployment[MemberT]):
         await membership.promote(replica, force=force, limit_s=limit_s)
 
     async def next_owner(self, slot: int) -> MemberT:
-        """The primary to which a slot is migrating, or else the one after its owner. Raises MissingError."""
+        """Return the default target for moving a slot. Raises MissingError.
+
+        That is the primary to which the slot is migrating already, or else the primary after its owner.
+        """
         primaries = await self.primaries()
-        owner = await owner_of(slot, primaries)
+        owner = await find_slot_owner(slot, primaries)
         if len(primaries) == 1:
             raise MissingError("there is no other primary")
-        held = next((each.target for each in self._held if slot in each.held_slots), None)
+        held = next((each.target for each in self._held_migrations if slot in each.held_slots), None)
         following = primaries[(primaries.index(owner) + 1) % len(primaries)]
-        return held or await begun_target(slot, owner, primaries) or following
+        return held or await find_migration_target(slot, owner, primaries) or following
 
     async def move_slots(
         self, slots: Iterable[int], to: MemberT, *, atomic: bool, steps: type[Any] = MigrationSteps
     ) -> None:
-        """Move slots with all their keys, by the class `steps` or atomically. Raises MissingError."""
+        """Move slots with all their keys to `to`: atomically, or key by key using `steps`.
+
+        Raises MissingError.
+        """
         slots, primaries = list(slots), await self.primaries()
-        for held in [each for each in self._held if not set(slots).isdisjoint(each.held_slots)]:
+        for held in [each for each in self._held_migrations if not set(slots).isdisjoint(each.held_slots)]:
             await held.finish(primaries)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import agree_on_secret, move_atomically
 
             await agree_on_secret(self.nodes)
-            await move_atomically({slot: await owner_of(slot, primaries) for slot in slots}, to, primaries)
+            await move_atomically(
+                {slot: await find_slot_owner(slot, primaries) for slot in slots}, to, primaries
+            )
             return
         for slot in slots:
-            if (source := await whole_owner(slot, to, primaries, steps)) is not to:
+            if (source := await settle_slot_owner(slot, to, primaries, steps)) is not to:
                 migration = steps(slot, source, to)
                 await migration.begin()
                 await migration.finish(primaries)
@@ -203,7 +240,7 @@ class Clustered(Deployment[MemberT]):
         self, slot: int, to: MemberT, part: float, *, atomic: bool, steps: type[Any] = MigrationSteps
     ) -> Any:
         """Begin to move a slot, and stop after `part` of its keys. Returns the `MigrationSteps`."""
-        source = await whole_owner(slot, to, await self.primaries(), steps)
+        source = await settle_slot_owner(slot, to, await self.primaries(), steps)
         migration = steps(slot, source, to)
         if atomic:
             from pyredis_cluster.deployment.cluster.atomic_migration import AtomicMigration, agree_on_secret
@@ -212,7 +249,8 @@ class Clustered(Deployment[MemberT]):
             migration = AtomicMigration([slot], source, to)
         await migration.begin()
         await migration.move_keys(part)
-        self._held += [migration] * atomic
+        if atomic:
+            self._held_migrations.append(migration)
         return migration
 
 
@@ -220,13 +258,16 @@ def _prepare(node: LocalNode) -> None:
     node.prepare()
 
 
-def _nodes_conf(node: LocalNode) -> str:
-    return driver_of(node).core.config_text()
+def _render_nodes_conf(node: LocalNode) -> str:
+    return get_cluster_driver(node).core.config_text()
 
 
-def _find(node: LocalNode, port: int) -> tuple[str, bool] | None:
-    """The id of the node on `port`, and whether it has slots or replicas; None if `node` knows none there."""
-    for known in driver_of(node).core.state.nodes.values():
+def _find_known_node(node: LocalNode, port: int) -> tuple[str, bool] | None:
+    """Look up the node on `port` in the view of `node`.
+
+    Returns its id and whether it has slots or replicas, or None if `node` knows no node on that port.
+    """
+    for known in get_cluster_driver(node).core.state.nodes.values():
         if port in (known.tcp_port, known.tls_port):
             return known.node_id, bool(known.slot_count or known.replicas)
     return None

@@ -1,4 +1,4 @@
-"""What a hosted service does for a primary and replicas without sentinels: it replaces a silent primary."""
+"""Automatic failover without sentinels, as a hosted service does it: a silent primary is replaced."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Generic
 from pyredis_cluster.deployment.endpoint import Endpoint
 from pyredis_cluster.deployment.node import LocalNode
 from pyredis_cluster.deployment.node_host import MemberT
-from pyredis_cluster.deployment.readiness import State, state_of
+from pyredis_cluster.deployment.readiness import NodeState, read_state
 from pyredis_cluster.protocol.request import hiredis
 
 
 class Provider(Generic[MemberT]):
-    """Watches the servers behind an endpoint, from their start until they all start again."""
+    """Watches the servers behind an endpoint, and promotes a replica if the primary is down or paused."""
 
     def __init__(self, endpoint: Endpoint[MemberT]) -> None:
         self._endpoint = endpoint
@@ -23,13 +23,16 @@ class Provider(Generic[MemberT]):
         self._deposed: set[MemberT] = set()
         """The servers that have missed a promotion, and must follow the new primary when they are back."""
 
-    async def primary_among(self, servers: Sequence[MemberT]) -> MemberT | None:
-        """The server that is to have the endpoint now, which may just have been promoted; None if none is."""
-        states = {node: await node.look(state_of) for node in servers}
+    async def elect_primary(self, servers: Sequence[MemberT]) -> MemberT | None:
+        """Return the server that should have the endpoint, or None.
+
+        Promote a replica if the primary is silent.
+        """
+        states = {node: await node.query(read_state) for node in servers}
         awake = {node: state for node, state in states.items() if state and not state.is_paused}
         holder = self._endpoint.holder
         if holder in states and holder not in awake:
-            return await self._replace_silent(servers, awake)
+            return await self._replace_silent_primary(servers, awake)
         self._silent_since_s = None
         primaries = [node for node in awake if awake[node].primary is None and node not in self._deposed]
         if not primaries:
@@ -37,11 +40,11 @@ class Provider(Generic[MemberT]):
         primary = max(primaries, key=lambda node: (node is holder, awake[node].offset))
         if holder is None and len(primaries) > 1:  # The last start has ended before an old primary was back.
             self._deposed = set(servers) - {primary}
-        await self._bring_into_line(awake, primary)
+        await self._reconfigure_deposed(awake, primary)
         return primary
 
-    async def _replace_silent(
-        self, servers: Sequence[MemberT], awake: Mapping[MemberT, State]
+    async def _replace_silent_primary(
+        self, servers: Sequence[MemberT], awake: Mapping[MemberT, NodeState]
     ) -> MemberT | None:
         """Promote the server with the most data, once the primary has been silent for long enough."""
         now_s = self._endpoint.now_s()
@@ -50,20 +53,21 @@ class Provider(Generic[MemberT]):
         if not awake or now_s - self._silent_since_s < self._endpoint.down_after_s:
             return None
         new = max(awake, key=lambda node: awake[node].offset)
-        await new.call(follow, "NO", "ONE")
+        await new.call(set_replicaof, "NO", "ONE")
         self._silent_since_s, self._deposed = None, set(servers) - {new}
-        await self._bring_into_line(awake, new)
+        await self._reconfigure_deposed(awake, new)
         return new
 
-    async def _bring_into_line(self, awake: Iterable[MemberT], primary: MemberT) -> None:
+    async def _reconfigure_deposed(self, awake: Iterable[MemberT], primary: MemberT) -> None:
+        """Make the awake servers that have missed the last promotion replicas of `primary`."""
         for node in [each for each in awake if each in self._deposed]:
             with contextlib.suppress(hiredis.ReplyError):  # It still loads its data.
-                await node.call(follow, primary.host, primary.port)
+                await node.call(set_replicaof, primary.host, primary.port)
                 self._deposed.remove(node)
 
 
-def follow(node: LocalNode, host: str, port: int | str) -> None:
-    """Send REPLICAOF, and keep the role for the next start if the server has a file for that."""
+def set_replicaof(node: LocalNode, host: str, port: int | str) -> None:
+    """Run REPLICAOF, and save the new role in the server's configuration file if it has one."""
     node.run("REPLICAOF", host, port)
     with contextlib.suppress(hiredis.ReplyError):
         node.run("CONFIG", "REWRITE")

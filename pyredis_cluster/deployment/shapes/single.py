@@ -12,21 +12,21 @@ from pyredis_cluster.deployment.node import (
     LocalNode,
     Member,
     clear_to_initial_data,
-    mark_as_new,
     needs_clearing,
     prepare_clearing,
+    remember_initial_state,
 )
 from pyredis_cluster.deployment.node_host import MemberT, NodeHost
 from pyredis_cluster.deployment.partitions import cut
 from pyredis_cluster.deployment.readiness import (
-    State,
+    NodeState,
     are_caught_up,
+    collect_states,
+    exclude_removed_nodes,
+    group_into_shards,
     is_ready,
-    members_among,
-    progress_of,
-    shards_of,
-    state_of,
-    states_of,
+    read_replication_progress,
+    read_state,
 )
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
@@ -50,18 +50,21 @@ class Deployment(Generic[MemberT]):
         self.nodes = list(nodes)
         """All nodes, also those that are down."""
         self.endpoint: Endpoint[MemberT] | None = None
-        """The owner may set it before the start."""
+        """The address that follows the primary, if any. Set it before the start."""
         self.distributor: DataDistributor | None = None
-        """The owner may set it before the start."""
+        """Loads the initial data, if there is any. Set it before the start."""
         self.has_ended = False
         self.on_end: list[Callable[[], object]] = []
         """The functions that `end` calls."""
-        self._first_nodes = list(nodes)
+        self._initial_nodes = list(nodes)
         self._operations: dict[asyncio.Task[Any], bool] = {}
-        """The tasks in `until_reset`, and whether a reset has cancelled them."""
+        """The tasks in `run_unless_reset`, and whether a reset has cancelled them."""
 
     def end(self) -> None:
-        """Called by the owner when it ends the nodes."""
+        """Mark the deployment as ended, and run the `on_end` callbacks.
+
+        Call this when the nodes are stopped.
+        """
         self.has_ended = True
         if self.endpoint is not None:
             self.endpoint.stop_following()
@@ -73,10 +76,10 @@ class Deployment(Generic[MemberT]):
         """The nodes that are up."""
         return [node for node in self.nodes if node.is_up]
 
-    async def _each(
+    async def _call_each(
         self, nodes: Iterable[Member], function: Callable[..., Any], *arguments: object
     ) -> list[Any]:
-        """Call a function on these nodes, at the same time if they have their own processes."""
+        """Call a function on each node and return the results. Nodes in other processes run concurrently."""
         if self.node_host.is_local:
             return [await node.call(function, *arguments) for node in nodes]
         return await asyncio.gather(*[node.call(function, *arguments) for node in nodes])
@@ -85,20 +88,22 @@ class Deployment(Generic[MemberT]):
         """Start all nodes, and wait until they serve clients. Raises StartError."""
         await self._start_all(self._launch, forget=False)
         await self._load_initial_data()
-        await self._each(self.running, mark_as_new)
+        await self._call_each(self.running, remember_initial_state)
 
     async def _load_initial_data(self) -> None:
         if self.distributor is None:
             return
-        servers = [each for each in await states_of(self.nodes) if each.watched is None]
-        await self.distributor.load(shards_of(self.nodes, servers), self._catch_up)
+        servers = [each for each in await collect_states(self.nodes) if each.watched is None]
+        await self.distributor.load(group_into_shards(self.nodes, servers), self._wait_for_replicas)
         if not self.distributor.may_be_reset:
             self.distributor = None  # This frees its copy of the data.
 
     async def _start_all(self, launch: Callable[[], Any], *, forget: bool) -> None:
+        """Start all nodes with `launch`, and set up the endpoint. With `forget`, delete their files first."""
+
         async def start() -> None:
             if forget:
-                await self._each(self.nodes, LocalNode.forget)
+                await self._call_each(self.nodes, LocalNode.forget)
             self.node_host.write_files()
             await launch()
             await self.move_endpoint()
@@ -107,65 +112,71 @@ class Deployment(Generic[MemberT]):
             self.endpoint.stop_following()
         await self.node_host.supervise(start)
         if self.endpoint is not None and not self.has_ended:
-            self.endpoint.follow(self._node_for_endpoint)
+            self.endpoint.follow(self._choose_endpoint_holder)
 
     async def move_endpoint(self) -> None:
         """Give the endpoint to the node that should have it now, without waiting for the next check."""
         if self.endpoint is not None and not self.has_ended:
-            await self.endpoint.move(self._node_for_endpoint)
+            await self.endpoint.move(self._choose_endpoint_holder)
 
-    async def _node_for_endpoint(self) -> MemberT | None:
-        """The holder while it is awake, or else any node that serves clients."""
+    async def _choose_endpoint_holder(self) -> MemberT | None:
+        """Return the current holder of the endpoint if it is awake, or else any node that serves clients."""
         assert self.endpoint is not None
         holder = self.endpoint.holder
         for node in sorted(self.nodes, key=lambda each: each is not holder):
-            state = await node.look(state_of)
+            state = await node.query(read_state)
             if state is not None and not state.is_paused and (node is holder or state.is_serving):
                 return node
         return None
 
     async def _launch(self) -> None:
-        await self._each(self.nodes, LocalNode.start)
+        await self._call_each(self.nodes, LocalNode.start)
 
-    async def _until_started(
-        self, holds: Callable[[Sequence[State]], bool], nodes: Sequence[MemberT], limit_s: float = 0
+    async def _wait_during_start(
+        self, holds: Callable[[Sequence[NodeState]], bool], nodes: Sequence[MemberT], limit_s: float = 0
     ) -> None:
-        async def look() -> bool:
+        """Wait until the nodes' states satisfy `holds`. Raises StartError if a node exits meanwhile."""
+
+        async def check() -> bool:
             if ended := [node for node in nodes if not node.is_up]:
                 raise StartError(f"Node {ended[0].host}:{ended[0].port} has ended.")
-            states = await states_of(nodes)
-            return len(states) == len(nodes) and holds(members_among(states))
+            states = await collect_states(nodes)
+            return len(states) == len(nodes) and holds(exclude_removed_nodes(states))
 
-        await until(look, limit_s or self.node_host.start_limit_s, "the nodes have started")
+        await until(check, limit_s or self.node_host.start_limit_s, "the nodes have started")
 
     async def is_ready(self) -> bool:
-        """Whether the running nodes agree on their roles, serve all keys, and are in sync."""
-        return is_ready(await states_of(self.nodes))
+        """Return whether the running nodes agree on their roles, serve all keys, and are in sync."""
+        return is_ready(await collect_states(self.nodes))
 
     async def wait_ready(self, limit_s: float) -> None:
-        """Wait until `is_ready`. The TimeoutError names the obstacles."""
+        """Wait until the nodes are ready. The TimeoutError says why they are not."""
         try:
             await self._wait_ready(limit_s)
         except TimeoutError as error:
             # Imported here, because only tests that fail need it.
-            from pyredis_cluster.deployment.surveying import obstacles_of
+            from pyredis_cluster.deployment.surveying import explain_why_not_ready
 
-            raise TimeoutError(" ".join([f"{error}.", *await obstacles_of(self.nodes)])) from None
+            raise TimeoutError(" ".join([f"{error}.", *await explain_why_not_ready(self.nodes)])) from None
         await self.move_endpoint()
 
     async def _wait_ready(self, limit_s: float) -> None:
         await until(self.is_ready, limit_s, "the nodes are ready")
 
-    async def _catch_up(self) -> None:
+    async def _wait_for_replicas(self) -> None:
+        """Wait until all replicas have applied the writes of their primaries."""
+
         async def holds() -> bool:
-            return are_caught_up([each for node in self.nodes if (each := await node.look(progress_of))])
+            return are_caught_up(
+                [each for node in self.nodes if (each := await node.query(read_replication_progress))]
+            )
 
         if len(self.nodes) > 1:
             await until(holds, STEP_LIMIT_S, "the replicas have caught up")
 
     async def heal(self) -> int:
         """End all faults, partitions and pauses. Returns the number of faults."""
-        return sum(await self._each(self.running, LocalNode.end_faults))
+        return sum(await self._call_each(self.running, LocalNode.end_faults))
 
     async def partition(
         self, some: Collection[MemberT], others: Collection[MemberT], *, one_way: bool
@@ -173,8 +184,8 @@ class Deployment(Generic[MemberT]):
         """Hold back all data between two groups of nodes, or only from `some` to `others`."""
         await cut(some, others, one_way=one_way)
 
-    async def until_reset(self, operation: Awaitable[object]) -> object:
-        """Await an operation on the nodes. If a reset comes first, cancel it, and raise RuntimeError."""
+    async def run_unless_reset(self, operation: Awaitable[object]) -> object:
+        """Await an operation on the nodes. If a reset happens first, cancel it and raise RuntimeError."""
         if (task := asyncio.current_task()) is None:
             return await operation
         self._operations[task] = False
@@ -188,6 +199,7 @@ class Deployment(Generic[MemberT]):
             del self._operations[task]
 
     async def _cancel_operations(self) -> None:
+        """Cancel the operations in `run_unless_reset`, and wait until they have ended."""
         self._operations |= {task: task.cancel() for task in self._operations}
         await until(lambda: not any(self._operations.values()), STEP_LIMIT_S, "FAULT has ended")
 
@@ -196,67 +208,68 @@ class Deployment(Generic[MemberT]):
 
         Clients stay connected if `clear` succeeds. Otherwise all nodes are started again without files.
         """
-        self._require_own("are not reset, because that would delete the data that it keeps")
+        self._require_temporary_nodes("are not reset, because that would delete the data that it keeps")
         if not await self.clear():
             await self._cancel_operations()
-            await self._take_nodes(self._first_nodes)
-            await self._start_all(self._launch_as_at_first, forget=True)
+            await self._set_nodes(self._initial_nodes)
+            await self._start_all(self._rewind_clock_and_launch, forget=True)
             await self._load_initial_data()
-            await self._each(self.running, mark_as_new)
+            await self._call_each(self.running, remember_initial_state)
             self.node_host.timeline.begin()
 
-    async def _launch_as_at_first(self) -> None:
+    async def _rewind_clock_and_launch(self) -> None:
         if self.node_host.movable is not None:
             self.node_host.movable.set_back()
         await self._launch()
 
     async def clear(self) -> bool:
-        """Heal the nodes, and clear them if that makes them as they were at first. Returns whether it did.
+        """Try to reset the nodes without a restart, and return whether that was possible. Faults always end.
 
         For one server in this process, this only waits if it is paused, has faults, or has input left.
         """
-        if self._operations or not all(await self._each(self.running, prepare_clearing)):
+        if self._operations or not all(await self._call_each(self.running, prepare_clearing)):
             return False
         movable = self.node_host.movable
-        if self.nodes != self._first_nodes or (movable is not None and movable.was_moved):
+        if self.nodes != self._initial_nodes or (movable is not None and movable.was_moved):
             return False
-        states = await states_of(self.nodes)
-        if len(states) < len(self.nodes) or any(each.is_changed for each in states):
+        states = await collect_states(self.nodes)
+        if len(states) < len(self.nodes) or any(each.needs_restart for each in states):
             return False
-        if not self._have_first_roles(states):
+        if not self._have_initial_roles(states):
             return False
         await self._clear_used_shards(states)
         self.node_host.timeline.begin()
         return True
 
-    async def _clear_used_shards(self, states: Sequence[State]) -> None:
-        """Clear whole shards, because only its primary can empty a replica."""
+    async def _clear_used_shards(self, states: Sequence[NodeState]) -> None:
+        """Clear each shard that has a used node. A replica's data can only be cleared through its primary."""
         used = []
-        for shard in shards_of(self.nodes, states):
+        for shard in group_into_shards(self.nodes, states):
             if any([await node.call(needs_clearing) for node in shard.nodes]):
                 used.append(shard)
         if self.distributor is not None:
             for shard in used:
                 await self.distributor.gather_changes(shard)
-        await self._each([shard.primary for shard in used], clear_to_initial_data)
-        await self._catch_up()  # first, so that the replicas' statistics do not count the FLUSHALL
-        await self._each([node for shard in used for node in shard.replicas], clear_to_initial_data)
+        await self._call_each([shard.primary for shard in used], clear_to_initial_data)
+        await self._wait_for_replicas()  # first, so that the replicas' statistics do not count the FLUSHALL
+        await self._call_each([node for shard in used for node in shard.replicas], clear_to_initial_data)
 
-    def _have_first_roles(self, states: Sequence[State]) -> bool:
+    def _have_initial_roles(self, states: Sequence[NodeState]) -> bool:
         return states[0].primary is None
 
-    async def _take_nodes(self, nodes: Sequence[MemberT]) -> None:
-        """Make these the nodes of the deployment, and kill all others."""
-        await self._each([node for node in self.running if node not in nodes], LocalNode.kill)
+    async def _set_nodes(self, nodes: Sequence[MemberT]) -> None:
+        """Replace the deployment's list of nodes, and kill the running nodes that are not in the new list."""
+        await self._call_each([node for node in self.running if node not in nodes], LocalNode.kill)
         self.nodes = list(nodes)
         await self.move_endpoint()
 
-    def _require_own(self, refusal: str) -> None:
+    def _require_temporary_nodes(self, refusal: str) -> None:
+        """Raise UnsupportedError, ending in `refusal`, if the nodes keep their files in a directory."""
         if self.node_host.is_kept:
             raise UnsupportedError(f"nodes with --dir {refusal}")
 
     async def primary(self) -> MemberT:
-        """The node that takes writes. Raises MissingError if there is none."""
+        """Return the node that accepts writes. Raises MissingError if there is none."""
         return self.nodes[0]
 
     async def snapshot(self) -> Data | ClusterSnapshot:
@@ -264,9 +277,9 @@ class Deployment(Generic[MemberT]):
         return await (await self.primary()).call(LocalNode.snapshot)
 
     async def restore(self, snapshot: Any) -> None:
-        """Return to the data of a snapshot, and wait until the replicas have it. O(data)."""
+        """Restore the data of a snapshot, and wait until the replicas have it. O(data)."""
         await (await self.primary()).call(LocalNode.restore, snapshot)
-        await self._catch_up()
+        await self._wait_for_replicas()
 
     async def replace_node(self, node: MemberT, schedule: Schedule) -> tuple[MemberT, int]:
         """Replace a node as a hosted service does. Returns its successor, and how many clients it closed."""
@@ -279,7 +292,9 @@ class Deployment(Generic[MemberT]):
         raise UnsupportedError("a single server gets no other nodes: start it with a replica")
 
     async def _start_new_node(self) -> MemberT:
-        self._require_own("cannot be added or replaced, because it remembers the ports of the nodes")
+        self._require_temporary_nodes(
+            "cannot be added or replaced, because it remembers the ports of the nodes"
+        )
         node = self.node_host.new_node()
         self.nodes.append(node)
         try:
@@ -293,10 +308,10 @@ class Deployment(Generic[MemberT]):
         """Kill a node that holds no data of its own, and let the others forget it."""
         raise UnsupportedError("the only server cannot be removed")
 
-    async def _drop(self, node: MemberT) -> None:
-        self._require_own("cannot be removed, because it remembers the ports of the nodes")
-        await self._take_nodes([each for each in self.nodes if each is not node])
+    async def _kill_and_remove(self, node: MemberT) -> None:
+        self._require_temporary_nodes("cannot be removed, because it remembers the ports of the nodes")
+        await self._set_nodes([each for each in self.nodes if each is not node])
 
     async def fail_over(self, replica: MemberT | None, *, force: bool, limit_s: float) -> None:
-        """Let a replica take over from its primary, and wait for that."""
+        """Promote a replica to primary, and wait until the failover is complete."""
         raise UnsupportedError("a single server has no replica that could take over")

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
     from pyredis_cluster.system import Clock as ServerClock
 
-_CAREFUL_S: Final = 30.0
+_STEPWISE_S: Final = 30.0
 _MARGIN_S: Final = 10.0
 _LAST_S: Final = 15.0
 _BETWEEN_JUMPS_S: Final = 1.0
@@ -26,16 +26,16 @@ class MovableTime(Protocol):
     """The time of an event loop and of the servers in it, which a test can move."""
 
     def time(self) -> float:
-        """The present time, in seconds since an arbitrary moment."""
+        """Return the present time, in seconds since an arbitrary moment."""
 
     def moving(self) -> contextlib.AbstractContextManager[None]:
-        """A context in which a test moves time. Raises RuntimeError inside another such context."""
+        """Return a context manager within which a test moves time. Raises RuntimeError if it is nested."""
 
     async def pass_until(self, end_s: float) -> None:
         """Let time pass until `end_s`. All timers that are due until then fire in order."""
 
     def next_long_timer_s(self) -> float:
-        """When the next long timer (set more than a second ahead) is due; infinity if there is none."""
+        """Return when the next long timer (set more than a second ahead) is due, or infinity."""
 
     def jump(self, to_s: float) -> None:
         """Set the time forward to `to_s`. The next `pass_until` runs the timers that are due by then."""
@@ -54,7 +54,7 @@ class Clock:
     """
 
     def __init__(self, time: MovableTime, clock: ServerClock, servers: Iterable[Server]) -> None:
-        """`servers` is a collection of the servers that use this clock.
+        """Create a clock for `servers`, the collection of the servers that use it.
 
         The caller may add more servers to this collection later. Servers that have ended are ignored.
         """
@@ -101,7 +101,7 @@ class Clock:
         time = self._time
         with time.moving():
             end_s = time.time() + delay_s + (0 if self._is_frozen else _EXPIRY_S)
-            await time.pass_until(min(end_s, time.time() + self._careful_s()))
+            await time.pass_until(min(end_s, time.time() + self._compute_stepwise_s()))
             jumps = 0
             while end_s - time.time() > _LAST_S + _BETWEEN_JUMPS_S:
                 if jumps == _MOST_JUMPS:
@@ -111,7 +111,7 @@ class Clock:
                     )
                 jumps += 1
                 time.jump(max(time.time(), min(time.next_long_timer_s(), end_s - _LAST_S - _BETWEEN_JUMPS_S)))
-                for server in self._running():
+                for server in self._list_running_servers():
                     server.clock_moved()
                 await time.pass_until(time.time() + _BETWEEN_JUMPS_S)
             await time.pass_until(end_s)
@@ -124,20 +124,20 @@ class Clock:
         time = self._time
         with time.moving():
             time.jump(time.time() + seconds)
-            for server in self._running():
+            for server in self._list_running_servers():
                 server.clock_moved()
             await time.pass_until(time.time())
 
-    def _running(self) -> list[Server]:
+    def _list_running_servers(self) -> list[Server]:
         return [server for server in self._servers if not server.stopped.is_set()]
 
-    def _careful_s(self) -> float:
-        """For how many seconds `advance` runs every timer before it starts to skip time.
+    def _compute_stepwise_s(self) -> float:
+        """Return for how many seconds `advance` runs every timer before it starts to skip time.
 
         This is long enough for full syncs and failovers to finish with the servers' configured timeouts.
         """
-        longest_s = _CAREFUL_S
-        for server in self._running():
+        longest_s = _STEPWISE_S
+        for server in self._list_running_servers():
             config = server.config
             if server.replicas or server.replication_roles.primary is not None:
                 longest_s = max(longest_s, config.integer("repl-timeout") + _MARGIN_S)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from pyredis_cluster.deployment.events.request_texts import (
     command_text,
-    one_of_each_slot,
+    pick_one_key_per_slot,
     request_text,
     shape_of,
 )
@@ -97,7 +97,7 @@ class Checker:
             self._check_request(session, entry, argv)
         server = session.server
         usual_release = server.service_release
-        if self.profile is not None and (release := self.profile.release_instead_of(server.version)):
+        if self.profile is not None and (release := self.profile.choose_reported_release(server.version)):
             server.service_release = release
         try:
             proceed(session, argv)
@@ -197,7 +197,7 @@ class Checker:
 
     def _add(self, session: Session, violation: violations.Violation, caller: Caller | None) -> None:
         """Count a violation in its finding. `caller` is None if it has not been looked up yet."""
-        keys = one_of_each_slot(violation.keys)
+        keys = pick_one_key_per_slot(violation.keys)
         shapes = sorted(set(map(shape_of, keys)))
         findings = self._findings_for(session, violation)
         finding = findings.group(violation.rule.name, command_text(violation.command), shapes)

@@ -52,7 +52,7 @@ def of_request(profile: Profile, session: Session, entry: Entry, argv: Request) 
         return []
     if entry.subcommands and len(argv) > 1:
         return []  # This server does not know the subcommand either.
-    breach = breaches.of_request(profile, session, entry, argv)
+    breach = breaches.find_in_request(profile, session, entry, argv)
     if breach is None:
         return _of_fixed_settings(profile, name, argv)
     requests = [argv]
@@ -68,12 +68,12 @@ def _of_fixed_settings(profile: Profile, name: str, argv: Request) -> list[Viola
 
     These are not breaches, because a server with the service's settings needs no rule for them.
     """
-    setting = profile.fixing("databases")
+    setting = profile.find_fixing_rule("databases")
     if setting is not None and _highest_database(name, argv) >= int(setting.value["databases"]):
         violation = Violation(rules.DATABASE, name, keys=(), requests=[argv])
         return [_reworded(violation, profile, setting)]
     if name in ("subscribe", "psubscribe") and any(channel.startswith(b"__key") for channel in argv[1:]):
-        setting = profile.fixing("notify-keyspace-events")
+        setting = profile.find_fixing_rule("notify-keyspace-events")
         if setting is not None and not setting.value["notify-keyspace-events"]:
             violation = Violation(rules.NO_KEYSPACE_EVENTS, name, keys=(), requests=[argv])
             return [_reworded(violation, profile, setting)]
@@ -84,7 +84,7 @@ def of_script_call(
     profile: Profile, caller: Session, script: Request, entry: Entry, argv: Request
 ) -> list[Violation]:
     """The rules of the service that the command `argv` breaks in the script that `script` has started."""
-    breach = breaches.of_script_call(profile, caller, script, entry, argv)
+    breach = breaches.find_in_script_call(profile, caller, script, entry, argv)
     if breach is None:
         return []
     name = breaches.full_name(entry, argv)

@@ -5,16 +5,16 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any
 
-from pyredis_cluster.deployment.data.snapshot import apply_unchecked, scripts_of
+from pyredis_cluster.deployment.data.snapshot import apply_unchecked, get_cached_scripts
 from pyredis_cluster.deployment.data.undo_log import (
     Copies,
     Copy,
     Kept,
     Location,
     View,
-    copy_of,
-    loaded,
+    copy_key,
     shelve,
+    unshelve,
 )
 from pyredis_cluster.protocol.slots import key_slot
 
@@ -38,7 +38,7 @@ class Checkpoint:
         self._views = [View(state.keyspace) for state in states]
         self._timed: Kept = {}
         """The restored keys that expire. The views have them with later expiry times."""
-        self._scripts = {source for node in self._primaries() for source in scripts_of(node.server)}
+        self._scripts = {source for node in self._primaries() for source in get_cached_scripts(node.server)}
         if states:
             state = states[0]  # Any primary stands for all: its time, functions and indexes are kept.
             state.update_time()
@@ -106,7 +106,7 @@ class Checkpoint:
                 if copy.expires_ms is None or copy.expires_ms >= self._time_ms:
                     originals[location] = copy
         # A restore has moved the expiry times in the views, so `_timed` takes precedence.
-        return {location: loaded(self._timed.get(location, copy)) for location, copy in originals.items()}
+        return {location: unshelve(self._timed.get(location, copy)) for location, copy in originals.items()}
 
     def write(self, copies: Copies, *, is_original: bool = False) -> None:
         """Write keys to their owners. With `is_original`, the time since the checkpoint is added to TTLs."""
@@ -138,7 +138,7 @@ class Checkpoint:
     def load_scripts(self) -> None:
         """Give each primary the earlier scripts, which a restart has removed."""
         for node in self._primaries():
-            for source in self._scripts - scripts_of(node.server):
+            for source in self._scripts - get_cached_scripts(node.server):
                 node.run("SCRIPT", "LOAD", source)
 
 
@@ -150,7 +150,7 @@ def _restoring_request(
     db = server.state.keyspace.databases[db_number]
     if copy is None or not _owns(server, key):
         return [b"DEL", key] if key in db.values else None
-    if copy.is_timed or copy != copy_of(db, key):
+    if copy.is_timed or copy != copy_key(db, key):
         return copy.request(key, delay_ms)
     return None
 

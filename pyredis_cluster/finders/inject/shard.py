@@ -8,19 +8,25 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.cluster import wire
-from pyredis_cluster.deployment.cluster.founding import hasten
+from pyredis_cluster.deployment.cluster.founding import announce_offset
 from pyredis_cluster.deployment.cluster.membership import allow_elections
 from pyredis_cluster.deployment.cluster.slot_migration import MigrationSteps
 from pyredis_cluster.deployment.faults import NodeFaults
-from pyredis_cluster.deployment.node import driver_of
-from pyredis_cluster.deployment.readiness import are_caught_up, are_shown, follows, is_ready, state_of
+from pyredis_cluster.deployment.node import get_cluster_driver
+from pyredis_cluster.deployment.readiness import (
+    are_caught_up,
+    are_replicas_listed,
+    is_ready,
+    is_synced_with,
+    read_state,
+)
 from pyredis_cluster.deployment.waiting import until
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import MissingError
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.node import LocalNode
-    from pyredis_cluster.deployment.readiness import State
+    from pyredis_cluster.deployment.readiness import NodeState
     from pyredis_cluster.deployment.shapes.single import Deployment
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Session
@@ -46,7 +52,7 @@ class Shard:
         assert deployment.node_host.clock is not None
         self._clock = deployment.node_host.clock
         self._is_cluster = node.server.cluster is not None
-        self._replicas = [other for other in self._running() if follows(other, node)]
+        self._replicas = [other for other in self._running() if is_synced_with(other, node)]
         self._primary_count = len(self._primaries())
         """The number of cluster primaries when the request arrived; 0 without a cluster."""
         self._holds: list[tuple[NodeFaults, int]] = []
@@ -56,7 +62,11 @@ class Shard:
         return self.deployment.running
 
     def _primaries(self) -> list[LocalNode]:
-        return [node for node in self._running() if node.server.cluster and not driver_of(node).is_replica]
+        return [
+            node
+            for node in self._running()
+            if node.server.cluster and not get_cluster_driver(node).is_replica
+        ]
 
     def _sentinels(self) -> list[LocalNode]:
         return [node for node in self._running() if node.server.sentinel is not None]
@@ -66,7 +76,7 @@ class Shard:
 
     def follows_running_primary(self) -> bool:
         """Whether the node is a replica of a running node."""
-        return any(follows(self.node, other) for other in self._running())
+        return any(is_synced_with(self.node, other) for other in self._running())
 
     def can_fail_over(self) -> bool:
         """Whether the node is a primary with a replica that a cluster, sentinel or endpoint can promote."""
@@ -90,7 +100,7 @@ class Shard:
         """Whether the node owns the slot of a key, and its cluster has another primary to take that slot."""
         if self._primary_count < 2 or not self._is_primary():
             return False
-        state = driver_of(self.node).core.state
+        state = get_cluster_driver(self.node).core.state
         return state.slots[key_slot(key)] is state.myself
 
     def leaves_behind(self, session: Session) -> bool:
@@ -147,7 +157,7 @@ class Shard:
 
     async def replace_primary(self, kill: Callable[[], object]) -> None:
         """End the node by calling `kill`, and wait for the failover. Held writes are lost."""
-        node_id = driver_of(self.node).my_id if self._is_cluster else ""
+        node_id = get_cluster_driver(self.node).my_id if self._is_cluster else ""
         kill()
         for faults, _ in self._holds:
             faults.drop_connections("replication")
@@ -198,7 +208,7 @@ class Shard:
     async def _skip_node_timeout(self, node_id: str) -> None:
         """Jump the clock over the node timeout, so that the other nodes suspect the dead node at once."""
         await self._clock.advance(_STEP_S)  # The links to the node break.
-        views = [driver_of(node).core.state for node in self._running()]
+        views = [get_cluster_driver(node).core.state for node in self._running()]
         silent = [view.nodes[node_id] for view in views]
         died_ms = self._running()[0].server.state.now_ms
         await self._clock.leap(min(view.settings.node_timeout_ms for view in views) / 1000)
@@ -211,7 +221,7 @@ class Shard:
         if self._is_cluster:
             await allow_elections(self._running())
             self._replicas[0].run("CLUSTER", "FAILOVER")
-            await self._until(lambda: driver_of(self.node).is_replica)
+            await self._until(lambda: get_cluster_driver(self.node).is_replica)
         elif not self._sentinels():
             await self.switch_endpoint(closes_clients=True)
         else:
@@ -235,7 +245,7 @@ class Shard:
     async def finish_migration(self, migration: MigrationSteps[LocalNode]) -> None:
         """Move the other keys, and wait until all nodes know the new owner of the slot."""
         await migration.finish(self._primaries())
-        driver_of(migration.target).announce()
+        get_cluster_driver(migration.target).announce()
         await self._until(lambda: is_ready(_states(self._running())))
 
     def _has_failed_over(self) -> bool:
@@ -268,15 +278,15 @@ class Shard:
             data_nodes = [node for node in nodes if node.server.sentinel is None]
             return is_ready(_states(data_nodes))
         for node in (self.node, *self._replicas):
-            hasten(node)
+            announce_offset(node)
         states = _states(nodes)
-        if not is_ready(states) or not are_shown(states):
+        if not is_ready(states) or not are_replicas_listed(states):
             return False
         return not any(self._is_suspected_by(node) for node in nodes)
 
     def _is_suspected_by(self, observer: LocalNode) -> bool:
         """Whether a cluster node still flags this node as failing."""
-        for known in driver_of(observer).core.state.nodes.values():
+        for known in get_cluster_driver(observer).core.state.nodes.values():
             is_this_node = self.node.port in (known.tcp_port, known.tls_port)
             if is_this_node and known.flags & (wire.PFAIL | wire.FAIL):
                 return True
@@ -308,5 +318,5 @@ def shard_of(session: Session, deployments: Iterable[Deployment[Any]]) -> Shard:
     raise LookupError("the request has come to a node of no known deployment")
 
 
-def _states(nodes: Sequence[LocalNode]) -> list[State]:
-    return [state_of(node) for node in nodes if node.is_up]
+def _states(nodes: Sequence[LocalNode]) -> list[NodeState]:
+    return [read_state(node) for node in nodes if node.is_up]

@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from pyredis_cluster.deployment.control.operations import Operations
-from pyredis_cluster.deployment.control.requests import Requests
-from pyredis_cluster.deployment.endpoint import Endpoint, old_connections_of
+from pyredis_cluster.deployment.control.requests import ControlRequests
+from pyredis_cluster.deployment.endpoint import Endpoint, parse_endpoint_option
 from pyredis_cluster.deployment.events.timeline import Event
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -133,7 +133,9 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """How many keys were read from the files in `load`, and how many had expired, as a sentence."""
         self._tls = tls
         self._profile = profile
-        self._old_connections = old_connections_of(endpoint) if profile is None else profile.old_connections
+        self._old_connections = (
+            parse_endpoint_option(endpoint) if profile is None else profile.old_connections
+        )
         self._down_after_s = down_after_ms / 1000
         self._remove_certificates: Callable[[], object] = lambda: None
         self._reservations: list[PortReservation] = []
@@ -194,7 +196,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
                     port = self._reserve_ports(1)[0]
                     deployment.endpoint = Endpoint(node_host, port, self._old_connections, self._down_after_s)
                 perform = Operations(deployment).perform
-                self._surroundings.control = Requests(perform, lambda: self.nodes, is_local=True)
+                self._surroundings.control = ControlRequests(perform, lambda: self.nodes, is_local=True)
                 EVERYWHERE.groups.add(self)
                 await self._start_nodes()
             except InitialDataError:

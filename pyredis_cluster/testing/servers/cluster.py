@@ -8,7 +8,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, cast
 
-from pyredis_cluster.deployment.cluster.slot_migration import owner_of
+from pyredis_cluster.deployment.cluster.slot_migration import find_slot_owner
 from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot
 from pyredis_cluster.deployment.initial_data.choices import LoadChoices
 from pyredis_cluster.deployment.node_host import NodeHost
@@ -48,12 +48,12 @@ def resolve_cluster_size(
 
     Raises ValueError if the profile does not allow a cluster of that size.
     """
-    if profile is None or profile.shape_among("cluster", "one_node_cluster") == "cluster":
+    if profile is None or profile.require_shape("cluster", "one_node_cluster") == "cluster":
         primaries = 3 if primaries is None else primaries
         replicas = 1 if replicas is None else replicas
         return primaries, replicas
     if primaries not in (None, 1) or replicas:
-        profile.shape_among("cluster")
+        profile.require_shape("cluster")
     return 1, 0
 
 
@@ -202,7 +202,7 @@ class Cluster(ServerGroup[ClusterNode]):
         `key` is a key, or the number of a slot. Raises LookupError if no running node owns the slot, and
         ValueError for a number that is not a slot.
         """
-        return at_once(owner_of(slot_of(key), self.primaries))
+        return at_once(find_slot_owner(slot_of(key), self.primaries))
 
     def replicas_for(self, key: str | bytes | int) -> list[ClusterNode]:
         """Return the running replicas of the primary that owns the slot of a key.

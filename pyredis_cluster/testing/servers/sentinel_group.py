@@ -133,7 +133,7 @@ class SentinelGroup(ServerGroup[Node]):
         load_skip_errors: bool = False,
     ) -> None:
         if (profile := load_hosted_profile(hosted)) is not None:
-            profile.shape_among("replicated")
+            profile.require_shape("replicated")
             if sentinels:
                 raise ValueError("a hosted service has no sentinels")
         replicas, sentinels = resolve_group_size(replicas, sentinels, hosted)

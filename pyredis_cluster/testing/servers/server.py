@@ -125,9 +125,9 @@ class Server(ServerGroup[ServerNode]):
     async def _start_nodes(self) -> None:
         await super()._start_nodes()
         if "dir" in self._directives and _has_loaded_files(self.nodes[0]):
-            from pyredis_cluster.deployment.data_distribution import keep_present_data
+            from pyredis_cluster.deployment.data_distribution import use_current_data_as_initial
 
-            keep_present_data(self.nodes[0])  # Emptying the server would empty these files, too.
+            use_current_data_as_initial(self.nodes[0])  # Emptying the server would empty these files, too.
 
     def _deploy(self, node_host: NodeHost[ServerNode], ports: Sequence[int]) -> Deployment[ServerNode]:
         node = self._new_node(ports[0])

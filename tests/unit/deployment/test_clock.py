@@ -114,7 +114,7 @@ class TestServer:
             with pytest.raises(RuntimeError, match=r"time was moved no further.*keeps repeating"):
                 await server.clock.advance(days=365)
 
-    def test_blocking(self) -> None:
+    def test_the_clock_can_be_moved_through_the_blocking_api(self) -> None:
         with Server() as server, server.client() as client:
             client.set("key", "value", ex=60)
             server.clock.advance(minutes=1)
@@ -249,7 +249,7 @@ class TestClientsOfClusters:
     """After a failover in skipped time, clients find the new primary, although their clocks stood still."""
 
     @pytest.mark.slow
-    def test_blocking(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_blocking_client_finds_the_new_primary(self, monkeypatch: pytest.MonkeyPatch) -> None:
         with Cluster() as cluster:
             client = cluster.client(retry=Retry(NoBackoff(), 1))
             client.set("key", "value")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, virtual_time
-from pyredis_cluster.deployment.surveying import facts_of_member
+from pyredis_cluster.deployment.surveying import collect_node_facts
 from pyredis_cluster.diagnosis.reason import Reason
 from pyredis_cluster.diagnosis.reasons import reasons
 from pyredis_cluster.diagnosis.story import Story
@@ -46,7 +46,7 @@ class InProcess:
             return str(await client.execute_command(*words))
 
     def reason(self) -> Reason:
-        return reasons(Survey(map(facts_of_member, self.nodes)))[0]
+        return reasons(Survey(map(collect_node_facts, self.nodes)))[0]
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda each: each.__name__)
@@ -68,7 +68,7 @@ async def test_each_side_of_a_partition_has_its_reason() -> None:
         await expect(
             stage, "two-views", "{0} is cut off, and does not know that it was replaced. It refuses clients."
         )
-        survey = Survey(map(facts_of_member, cluster.nodes))
+        survey = Survey(map(collect_node_facts, cluster.nodes))
         assert reasons(survey.seen_by(survey.nodes[0]))[0].text == (
             f"{alone.address} is cut off: it reaches 1 of 3 primaries, and 2 are needed to serve clients."
         )
@@ -130,7 +130,9 @@ async def test_polling_tells_a_failover_and_a_resharding() -> None:
 
         async def watch(seconds: int) -> None:
             for _ in range(10 * seconds):
-                story.follow(Survey(map(facts_of_member, cluster.nodes)), asyncio.get_running_loop().time())
+                story.follow(
+                    Survey(map(collect_node_facts, cluster.nodes)), asyncio.get_running_loop().time()
+                )
                 await asyncio.sleep(0.1)
             told[:] = [entry.text for entry in story.entries]
 

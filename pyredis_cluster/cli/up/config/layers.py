@@ -80,7 +80,9 @@ def profile_of(options: UpOptions) -> Profile | None:
         config = _load(options, None, _version_lines(options), defaults=b"")
     except RefusedLineError:  # The file may need the profile's version. If not, it is refused again later.
         return profile
-    return profile.beside({name: config.text(name) for name in VERSION_DIRECTIVES if config.is_set(name)})
+    return profile.with_version_from(
+        {name: config.text(name) for name in VERSION_DIRECTIVES if config.is_set(name)}
+    )
 
 
 def _version_lines(options: UpOptions) -> bytes:

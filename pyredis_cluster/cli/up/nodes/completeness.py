@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 
 from pyredis_cluster.cli.up.nodes.obstacles import hindered_text
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
-from pyredis_cluster.deployment.node import driver_of
-from pyredis_cluster.deployment.readiness import are_serving, members_among, states_of
-from pyredis_cluster.deployment.surveying import facts_of_member, troubles
+from pyredis_cluster.deployment.node import get_cluster_driver
+from pyredis_cluster.deployment.readiness import are_serving, collect_states, exclude_removed_nodes
+from pyredis_cluster.deployment.surveying import collect_node_facts, describe_problems
 from pyredis_cluster.diagnosis.gaps import gaps, remarks
 from pyredis_cluster.diagnosis.survey import Survey
 
@@ -23,7 +23,7 @@ class Completeness(NamedTuple):
 
 async def completeness_of(nodes: Sequence[Any]) -> Completeness:
     """Examine the running nodes. O(nodes²)."""
-    states = members_among(await states_of(nodes))
+    states = exclude_removed_nodes(await collect_states(nodes))
     if not states:
         return Completeness(["No node answers."], [])
     ports = {state.port for state in states}
@@ -31,8 +31,8 @@ async def completeness_of(nodes: Sequence[Any]) -> Completeness:
     problems: list[str] = []
     notes: list[str] = []
     if states[0].view:
-        survey = Survey([facts for node in members if (facts := await node.look(facts_of_member))])
-        heard = {node_id for node in members for node_id in await node.look(_heard_ids) or ()}
+        survey = Survey([facts for node in members if (facts := await node.query(collect_node_facts))])
+        heard = {node_id for node in members for node_id in await node.query(_heard_ids) or ()}
         problems += gaps(survey, heard)
         notes += remarks(survey, heard)
     if not problems and not are_serving(states):
@@ -42,14 +42,14 @@ async def completeness_of(nodes: Sequence[Any]) -> Completeness:
 
 def _heard_ids(node: UpNode) -> list[str]:
     """The ids of the nodes that have connected to this one over the cluster bus."""
-    known = driver_of(node).core.state.nodes.values()
+    known = get_cluster_driver(node).core.state.nodes.values()
     return [each.node_id for each in known if each.inbound_link is not None]
 
 
 async def _why_not_serving(nodes: Sequence[Any]) -> list[str]:
     hindered = []
     for node in nodes:
-        status = await node.look(UpNode.status)
+        status = await node.query(UpNode.status)
         if status is not None and status.obstacle and not status.is_serving:
             hindered.append(hindered_text(f"{node.host}:{node.port}", status))
-    return hindered or await troubles(nodes) or ["The nodes do not agree on their roles yet."]
+    return hindered or await describe_problems(nodes) or ["The nodes do not agree on their roles yet."]

@@ -227,7 +227,7 @@ class Fleet(NodeHost[Any]):
     async def _statuses(self) -> dict[str, Status]:
         statuses = {}
         for node in self.deployment.nodes:
-            if (status := await node.look(UpNode.status)) is not None:
+            if (status := await node.query(UpNode.status)) is not None:
                 statuses[f"{node.host}:{node.port}"] = status
         return statuses
 
@@ -253,7 +253,7 @@ class Fleet(NodeHost[Any]):
         for node in self.deployment.nodes:
             if node.port in self.options.shape.sentinel_ports:
                 sentinels.append(node)
-            elif await node.look(is_replica):
+            elif await node.query(is_replica):
                 replicas.append(node)
             else:
                 primaries.append(node)
@@ -265,7 +265,7 @@ class Fleet(NodeHost[Any]):
             return
         nodes = self.deployment.nodes
         will_save = partial(UpNode.will_save, signal_name=signal_name)
-        if any([await node.look(will_save) for node in nodes]):
+        if any([await node.query(will_save) for node in nodes]):
             complain(saving(signal_name))
             homes = [self._directory.locate(plan.home) for plan in self._plans]
             self._stop_progress = StopProgress(homes, lambda: sum(node.has_ended for node in nodes))

@@ -15,7 +15,7 @@ from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions
-from pyredis_cluster.deployment.control.requests import Requests
+from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.waiting import at_once
 from pyredis_cluster.server.errors import StateError
@@ -47,7 +47,7 @@ class LocalFleet(Fleet):
         if node_config(options, plans[0]).text("enable-fault-command") != "no":
             self._make_movable(loop)
         super().__init__(options, plans, Timeline(self._network.loop.time))
-        self._requests = Requests(self.perform, lambda: self.deployment.nodes, is_local=True)
+        self._requests = ControlRequests(self.perform, lambda: self.deployment.nodes, is_local=True)
         self._collections = ShortCollections(loop, self._servers)
         self._collections.begin()
 

@@ -39,10 +39,10 @@ class Status(NamedTuple):
 def obstacle_of(server: Server) -> str:
     """What fails for `server` now; empty if nothing does, or if it only has to wait, as for a full sync."""
     # Imported here, because most starts are over before anybody asks.
-    from pyredis_cluster.deployment.surveying import facts_of
+    from pyredis_cluster.deployment.surveying import collect_server_facts
     from pyredis_cluster.diagnosis.reasons import hindrance
 
-    return hindrance(facts_of(server))
+    return hindrance(collect_server_facts(server))
 
 
 def hindered_text(address: str, status: Status) -> str:

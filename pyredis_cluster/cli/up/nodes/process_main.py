@@ -16,7 +16,7 @@ from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.report import complain
-from pyredis_cluster.deployment.control.requests import Requests
+from pyredis_cluster.deployment.control.requests import ControlRequests
 from pyredis_cluster.deployment.events.timeline import Timeline
 from pyredis_cluster.deployment.processes.channel import Channel
 
@@ -53,7 +53,7 @@ async def _run(loop: asyncio.AbstractEventLoop) -> int:
         node.speak()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     timeline.listeners.append(lambda event: channel.tell(Fleet.note, event))
-    requests = Requests(
+    requests = ControlRequests(
         lambda *request: channel.call(Fleet.perform, *request), lambda: [node], is_local=False
     )
     ended = loop.create_task(node.wait_until_ended())

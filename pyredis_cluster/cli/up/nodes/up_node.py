@@ -17,7 +17,7 @@ from pyredis_cluster.cli.up.nodes.up_server import UpServer
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, after_move
 from pyredis_cluster.cli.up.report import NodeReport, cannot_save, not_saved, report_of
 from pyredis_cluster.deployment.node import LocalNode
-from pyredis_cluster.deployment.readiness import are_serving, state_of
+from pyredis_cluster.deployment.readiness import are_serving, read_state
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.system import Locate, unmoved
 
@@ -105,7 +105,7 @@ class UpNode(LocalNode):
         server = self.server
         if server.loading.is_active:
             return Status(work=work_of(server), is_loading=True)
-        is_serving = are_serving([state_of(self)])
+        is_serving = are_serving([read_state(self)])
         warnings = [each for each in self._warnings.recent if not each.startswith("+monitor ")]
         return Status(is_serving, work_of(server), obstacle_of(server), warnings)
 
@@ -151,7 +151,7 @@ class UpNode(LocalNode):
 
     def shut_down(self, signal_name: str = "", force: bool = False) -> SaveFailure | None:
         """Save the data and end the server. If it cannot save, it goes on unless the shutdown is forced."""
-        self._stay_down()
+        self._cancel_restart()
         self.report_to(None)
         if not self.is_up:
             return None

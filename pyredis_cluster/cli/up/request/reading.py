@@ -161,9 +161,9 @@ def _hosted_shape(values: dict[str, Any], given: set[str]) -> Shape:
     try:
         profile = load_profile(name)
         wanted = ("replicated", "one_node_cluster") if values["standalone"] else profile.shapes
-        kind = profile.shape_among(*(("cluster",) if "primaries" in given else wanted))
+        kind = profile.require_shape(*(("cluster",) if "primaries" in given else wanted))
         if kind == "one_node_cluster" and values["replicas"]:
-            profile.shape_among("replicated")
+            profile.require_shape("replicated")
     except ValueError as error:
         raise click.UsageError(f"--hosted: {error}") from None
     changes: dict[str, Any] = {"hosted": None, "endpoint": profile.old_connections}
