@@ -370,6 +370,7 @@ class LocalNode(ABC):
         self._clear(delete_data)
 
     def _clear(self, reset_data: Callable[[Server], None]) -> None:
+        """Undo a test's changes to the running server, and call `reset_data` to empty or restore its data."""
         self.end_faults()
         clear(self.server, self._settings, reset_data)
         self._rewind_random()

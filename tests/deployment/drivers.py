@@ -4,16 +4,16 @@ from tests.support.wire import RawClient, parse
 
 
 class RefusedError(Exception):
-    """The deployment cannot do what was asked."""
+    """The deployment has refused an operation."""
 
 
 def ask(port, *words):
-    """The value of a reply. Raises RefusedError for an error reply."""
+    """Send one command to the node on `port`, and return the reply's value. Raises RefusedError."""
     with RawClient(port, timeout_s=90) as client:
-        return value_of(client.call(*words))
+        return decode_reply(client.call(*words))
 
 
-def value_of(raw):
+def decode_reply(raw):
     reply = parse(raw)
     if reply.kind == "-":
         raise RefusedError(reply.value.decode())

@@ -19,7 +19,7 @@ HOSTED = {"replicas": 2, "sentinels": 0, "endpoint": True}
 
 
 def port_behind(endpoint_port):
-    """The port of the node that the endpoint leads to; None if it leads nowhere."""
+    """Return the port of the node behind the endpoint, or None if no node answers there."""
     with contextlib.suppress(OSError, ConnectionClosedError):
         return int(ask(endpoint_port, "CONFIG", "GET", "port")[1])
     return None
@@ -53,7 +53,7 @@ def test_a_silent_primary_is_replaced_and_comes_back_as_a_replica(redis_sentinel
 
 
 @pytest.mark.parametrize("endpoint", [True, "close"])
-def test_old_connections_after_a_planned_switch(endpoint):
+def test_a_planned_failover_keeps_or_closes_old_connections_as_configured(endpoint):
     with SentinelGroup(**HOSTED | {"endpoint": endpoint}) as group, RawClient(group.endpoint[1]) as old:
         old.call("PING")
         group.fail_over()
@@ -66,7 +66,7 @@ def test_old_connections_after_a_planned_switch(endpoint):
 
 
 @pytest.mark.redis_sentinel(endpoint=True, down_after_ms=200)
-def test_it_follows_the_sentinels(redis_sentinel):
+def test_the_endpoint_moves_to_the_primary_that_the_sentinels_elect(redis_sentinel):
     redis_sentinel.primary.kill()
     redis_sentinel.wait_ready()
     assert port_behind(redis_sentinel.endpoint[1]) == redis_sentinel.primary.port
@@ -85,7 +85,7 @@ def test_the_startup_address_of_a_cluster_stays_while_every_node_is_replaced():
         assert ("127.0.0.1", port_behind(cluster.endpoint[1])) in first
 
 
-def test_one_server_has_it_again_after_a_restart_and_with_tls():
+def test_the_endpoint_of_a_tls_server_works_after_a_restart():
     with Server(endpoint=True, tls=True) as server:
         url, files = server.url, server.certificates
         server.restart()
@@ -97,7 +97,7 @@ def test_one_server_has_it_again_after_a_restart_and_with_tls():
 
 
 @virtual_time
-async def test_in_virtual_time():
+async def test_the_endpoint_follows_a_failover_in_virtual_time():
     async with SentinelGroup(**HOSTED, down_after_ms=30_000) as group:
         group.primary.kill()
         await group.wait_ready()
@@ -105,14 +105,14 @@ async def test_in_virtual_time():
             assert await client.set("a", 1)
 
 
-def test_a_wrong_value():
+def test_an_invalid_endpoint_option_is_refused():
     with pytest.raises(ValueError, match="endpoint 'drop': must be True, False, or 'close'"):
         Cluster(endpoint="drop")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("options", [[], ["--processes"]])
-def test_under_up(tmp_path, options):
+def test_the_endpoint_of_up_follows_failovers_and_resets(tmp_path, options):
     with up_with_faults(tmp_path, "--standalone", "--replicas", "1", "--endpoint", *options) as (up, ports):
         endpoint, (first, second) = ports[0] - 1, ports
         assert json.loads(up.text().partition("\n")[0])["url"] == f"redis://127.0.0.1:{endpoint}"
@@ -129,7 +129,7 @@ def test_under_up(tmp_path, options):
 
 
 @pytest.mark.long
-def test_a_directory_remembers_it_and_the_latest_primary(tmp_path):
+def test_a_directory_remembers_the_endpoint_and_the_latest_primary(tmp_path):
     program = """
 import os, sys, time, redis
 client = redis.from_url(os.environ["REDIS_URL"])

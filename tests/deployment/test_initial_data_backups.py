@@ -1,4 +1,4 @@
-"""The forms in which `load` accepts a backup, and the choices about how it is read."""
+"""The backup formats that `load` accepts, and the options that control how they are read."""
 
 import gzip
 import os
@@ -8,7 +8,7 @@ import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.server.storage.key_files import DumpedKey, encode_keys
-from tests.deployment.test_initial_data_files import dump_of, failure_of
+from tests.deployment.test_initial_data_files import get_start_error, make_dump
 from tests.support.wire import encode
 
 MANIFEST = b"file a.aof.1.base.rdb seq 1 type b\nfile a.aof.1.incr.aof seq 1 type i\n"
@@ -34,13 +34,13 @@ def aof(*lines):
     return b"".join(encode(line.split()) for line in ("SELECT 0", *lines))
 
 
-def imported(name, value="1"):
+def make_import_file(name, value="1"):
     with Server() as server:
         server.run("SET", name, value)
         return encode_keys([DumpedKey(0, name.encode(), 0, server.run("DUMP", name))])
 
 
-def myself(name, flags="master", primary="-", epoch=1, slots="0-16383"):
+def make_nodes_conf(name, flags="master", primary="-", epoch=1, slots="0-16383"):
     return f"{name * 40} :0@0 myself,{flags} {primary} 0 0 {epoch} connected {slots}\n".encode()
 
 
@@ -50,8 +50,8 @@ def write(root, files):
         (root / name).write_bytes(content)
 
 
-def loaded(root, files, *names, **options):
-    """The strings in database 0 and the summary, after checking that no file has changed."""
+def load_and_read(root, files, *names, **options):
+    """Write `files`, load them, and return the strings in database 0 and the summary. No file may change."""
     write(root, files)
     servers = Server(load=[root / name for name in names or ["."]], **options)
     with servers as server:
@@ -93,25 +93,25 @@ FORMS = {
         "",
     ),
     "replica": (
-        {"1/dump.rdb": BOTH, "1/nodes.conf": myself("a")}
-        | {"2/dump.rdb": STALE, "2/nodes.conf": myself("b", "slave", "a" * 40, slots="")},
+        {"1/dump.rdb": BOTH, "1/nodes.conf": make_nodes_conf("a")}
+        | {"2/dump.rdb": STALE, "2/nodes.conf": make_nodes_conf("b", "slave", "a" * 40, slots="")},
         [],
         "as they are replicas",
     ),
     "replica without primary": (
-        {"2/dump.rdb": BOTH, "2/nodes.conf": myself("b", "slave", "a" * 40, slots="")},
+        {"2/dump.rdb": BOTH, "2/nodes.conf": make_nodes_conf("b", "slave", "a" * 40, slots="")},
         [],
         "",
     ),
     "former primary": (
-        {"1/dump.rdb": BOTH, "1/nodes.conf": myself("a", epoch=2)}
-        | {"2/dump.rdb": STALE, "2/nodes.conf": myself("b")},
+        {"1/dump.rdb": BOTH, "1/nodes.conf": make_nodes_conf("a", epoch=2)}
+        | {"2/dump.rdb": STALE, "2/nodes.conf": make_nodes_conf("b")},
         [],
         "former primaries",
     ),
     "moved slot": (
-        {"1/dump.rdb": BOTH, "1/nodes.conf": myself("a", slots="1-16383")}
-        | {"2/dump.rdb": dump(key("a", "old")), "2/nodes.conf": myself("b", slots="0")},
+        {"1/dump.rdb": BOTH, "1/nodes.conf": make_nodes_conf("a", slots="1-16383")}
+        | {"2/dump.rdb": dump(key("a", "old")), "2/nodes.conf": make_nodes_conf("b", slots="0")},
         [],
         "one copy of 1 key",
     ),
@@ -124,8 +124,8 @@ FORMS = {
 
 
 @pytest.mark.parametrize(("files", "names", "note"), FORMS.values(), ids=FORMS)
-def test_each_form_of_backup_gives_the_current_data(tmp_path, files, names, note):
-    data, summary = loaded(tmp_path, files, *names)
+def test_each_backup_layout_loads_the_latest_data(tmp_path, files, names, note):
+    data, summary = load_and_read(tmp_path, files, *names)
     assert data == {"a": "1", "b": "1"}
     notes = summary.partition("; 0 had expired.")[2]
     assert note in notes
@@ -136,26 +136,26 @@ def test_each_form_of_backup_gives_the_current_data(tmp_path, files, names, note
 @pytest.mark.parametrize(("old", "new"), ["12", "21"])
 def test_imported_keys_replace_the_copies_of_the_old_owner(tmp_path, old, new, has_saved):
     files = {
-        f"{old}/nodes.conf": myself("a", slots="0"),
+        f"{old}/nodes.conf": make_nodes_conf("a", slots="0"),
         f"{old}/dump.rdb": dump(key("a", "old")),
-        f"{new}/nodes.conf": myself("b", slots="1-16383"),
-        f"{new}/imported-keys-2.aof": imported("a") + imported("cut")[:-5],
-        f"{new}/imported-keys-3.aof": imported("b"),
+        f"{new}/nodes.conf": make_nodes_conf("b", slots="1-16383"),
+        f"{new}/imported-keys-2.aof": make_import_file("a") + make_import_file("cut")[:-5],
+        f"{new}/imported-keys-3.aof": make_import_file("b"),
     }
     expected = {"a": "1", "b": "1"}
     if has_saved:
         covered = b"\xfa" + text("covered-imports") + text("imported-keys-1.aof")
         files[f"{new}/dump.rdb"] = dump(covered, key("c"))
-        files[f"{new}/imported-keys-1.aof"] = imported("deleted")
+        files[f"{new}/imported-keys-1.aof"] = make_import_file("deleted")
         expected["c"] = "1"
-    data, summary = loaded(tmp_path, files)
+    data, summary = load_and_read(tmp_path, files)
     assert data == expected
     assert "Not read" not in summary
 
 
 @pytest.mark.parametrize("name", ["moved-keys.aof", "dropped-keys-1.aof"])
-def test_keys_that_were_set_aside_do_not_hide_the_dump(tmp_path, name):
-    data, summary = loaded(tmp_path, {"dump.rdb": BOTH, name: imported("a", "old")})
+def test_a_file_of_moved_keys_is_not_loaded_instead_of_the_dump(tmp_path, name):
+    data, summary = load_and_read(tmp_path, {"dump.rdb": BOTH, name: make_import_file("a", "old")})
     assert data == {"a": "1", "b": "1"}
     assert summary.endswith(f"Not read, unless you name them: {tmp_path / name}.")
 
@@ -163,7 +163,7 @@ def test_keys_that_were_set_aside_do_not_hide_the_dump(tmp_path, name):
 @pytest.mark.parametrize(
     ("saved_s", "value", "note"), [(3000, "dump", "as the dump is newer"), (1000, "1", "prefers its AOF")]
 )
-def test_a_dump_counts_if_it_was_saved_after_the_aof_was_turned_off(tmp_path, saved_s, value, note):
+def test_a_dump_is_preferred_if_it_was_saved_after_the_aof_was_turned_off(tmp_path, saved_s, value, note):
     write(tmp_path, {**AOF, "dump.rdb": dump(key("a", "dump")), "appendonly-is-off": b""})
     os.utime(tmp_path / "appendonly-is-off", (2000, 2000))
     os.utime(tmp_path / "dump.rdb", (saved_s, saved_s))
@@ -177,7 +177,7 @@ def test_a_dump_counts_if_it_was_saved_after_the_aof_was_turned_off(tmp_path, sa
 def test_no_key_expires_while_an_aof_is_read(tmp_path, name):
     renewed = ("SET session 1 PXAT 1000", f"PEXPIREAT session {2**45}")
     expired = ("INCR rate", "PEXPIREAT rate 1000", "INCR rate")
-    data, summary = loaded(tmp_path, {name: aof(*renewed, *expired)}, name)
+    data, summary = load_and_read(tmp_path, {name: aof(*renewed, *expired)}, name)
     assert data == {"session": "1"}
     assert "1 had expired" in summary
 
@@ -200,7 +200,7 @@ def test_no_key_expires_while_an_aof_is_read(tmp_path, name):
 )
 def test_a_bad_folder_stops_the_start(tmp_path, files, cause):
     write(tmp_path, files)
-    assert cause in failure_of(Server(load=tmp_path))
+    assert cause in get_start_error(Server(load=tmp_path))
 
 
 def test_only_the_chosen_database_is_loaded(tmp_path):
@@ -209,10 +209,10 @@ def test_only_the_chosen_database_is_loaded(tmp_path):
         "plain": b"INCR a",
         "selecting": b"SET other 1\nSELECT 2\nINCR a",
     }
-    data, summary = loaded(tmp_path, files, *files, load_db=2)
+    data, summary = load_and_read(tmp_path, files, *files, load_db=2)
     assert data == {"a": "3"}
     assert summary.endswith("Left out 2 keys in database 0.")
-    assert "database 1 has no keys" in failure_of(Server(load=tmp_path / "dump", load_db=1))
+    assert "database 1 has no keys" in get_start_error(Server(load=tmp_path / "dump", load_db=1))
 
 
 @pytest.mark.parametrize("source", ["dump", "timestamp", "modification time"])
@@ -235,7 +235,7 @@ def test_fresh_ttls_count_from_the_time_of_the_backup(tmp_path, source):
 @pytest.mark.parametrize(("is_fresh", "fields"), [(False, [b"stays"]), (True, [b"expires", b"stays"])])
 def test_hash_fields_expire_unless_ttls_are_fresh(tmp_path, is_fresh, fields):
     commands = ["HSET", "h", "expires", 1, "stays", 1], ["HEXPIRE", "h", 3600, "FIELDS", 1, "expires"]
-    path = dump_of(tmp_path, *commands, redis_version="7.4")
+    path = make_dump(tmp_path, *commands, redis_version="7.4")
     servers = Server(load=path, load_fresh_ttls=is_fresh, redis_version="7.4")
     servers.load_time_ms = round(1000 * (time.time() + MONTH_S))
     with servers as server:
@@ -244,19 +244,19 @@ def test_hash_fields_expire_unless_ttls_are_fresh(tmp_path, is_fresh, fields):
 
 def test_skipped_errors_are_counted_and_the_first_is_shown(tmp_path):
     lines = b'SET a x\nSET "b\nINCR a\nMULTI\nMULTI\nINCR a\nSET b 1\nEXEC\nSHUTDOWN\nSET c 1'
-    data, summary = loaded(tmp_path, {"x": lines}, "x", load_skip_errors=True)
+    data, summary = load_and_read(tmp_path, {"x": lines}, "x", load_skip_errors=True)
     assert data == {"a": "x", "b": "1", "c": "1"}
     assert summary.endswith(f"5 commands failed. The first: {tmp_path / 'x'}, line 2: unbalanced quotes.")
 
 
 @pytest.mark.parametrize("command", ["LPOP a", "CONFIG SET maxmemory 1"])
-def test_resp_that_only_begins_like_an_aof_is_read_strictly(tmp_path, command):
+def test_a_failing_command_stops_the_start_if_the_file_only_resembles_an_aof(tmp_path, command):
     write(tmp_path, {"x": aof("SET a 1", command)})
-    assert "load_skip_errors=True" in failure_of(Server(load=tmp_path / "x"))
+    assert "load_skip_errors=True" in get_start_error(Server(load=tmp_path / "x"))
 
 
 @pytest.mark.parametrize("kind", [Server, Cluster, SentinelGroup])
-def test_misplaced_arguments_are_refused(kind, tmp_path, monkeypatch):
+def test_invalid_load_options_and_a_file_name_as_seed_are_refused(kind, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     kind(seed="orders.redis")  # Any text that names no file is a valid random seed.
     (tmp_path / "orders.redis").touch()
@@ -269,7 +269,7 @@ def test_misplaced_arguments_are_refused(kind, tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_the_ini_file_and_markers_have_the_choices(pytester):
+def test_load_options_can_be_set_in_the_ini_file_and_in_markers(pytester):
     (pytester.path / "x").write_text("SET zero 1\nSELECT 2\nSET two 1\nINCR")
     pytester.makeini(
         "[pytest]\nredis_load = x\nredis_load_db = 2\nredis_load_skip_errors = yes\n"

@@ -16,7 +16,7 @@ RESP = encode(["SET", "name", "Zoë B".encode()]) + encode(["RPUSH", "jobs", "a"
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
 
-def dump_of(folder, *commands, **options):
+def make_dump(folder, *commands, **options):
     folder.mkdir(exist_ok=True)
     with Server(config={"dir": str(folder)}, **options) as server:
         for command in (*commands, ["SAVE"]):
@@ -24,7 +24,7 @@ def dump_of(folder, *commands, **options):
     return folder / "dump.rdb"
 
 
-def failure_of(servers):
+def get_start_error(servers):
     with pytest.raises(StartError) as raised, servers:
         pass
     return str(raised.value)
@@ -41,7 +41,7 @@ def failure_of(servers):
         pytest.param(b"# made by hand\n" + RESP.replace(b"\r\n", b"\n"), id="RESP after git"),
     ],
 )
-def test_files_of_commands(tmp_path, content):
+def test_command_files_load_in_each_format_and_encoding(tmp_path, content):
     (tmp_path / "data.rdb").write_bytes(content)
     with Server(load=tmp_path / "data.rdb") as server:
         assert server.run("GET", "name") == "Zoë B".encode()
@@ -49,7 +49,7 @@ def test_files_of_commands(tmp_path, content):
 
 
 @pytest.mark.slow
-def test_a_long_script(tmp_path):
+def test_loading_waits_for_a_long_script(tmp_path):
     (tmp_path / "data").write_text("EVAL \"for n = 1, 20000 do redis.call('INCR', 'n') end\" 0\nINCR n")
     with Server(load=tmp_path / "data", config={"busy-reply-threshold": 1}) as server:
         assert server.run("GET", "n") == b"20001"
@@ -86,14 +86,14 @@ def test_a_long_script(tmp_path):
 )
 def test_a_bad_file_stops_the_start(tmp_path, content, cause):
     (tmp_path / "data").write_bytes(content)
-    text = failure_of(Cluster(load=tmp_path / "data"))
+    text = get_start_error(Cluster(load=tmp_path / "data"))
     assert text.startswith(f"Cannot load {tmp_path / 'data'}")
     assert cause in text
 
 
-def test_a_missing_file_or_module(tmp_path):
-    assert "No such file" in failure_of(Server(load=tmp_path / "none"))
-    text = failure_of(Server(load=dump_of(tmp_path, ["JSON.SET", "doc", "$", 1], modules="json")))
+def test_the_error_names_a_missing_file_or_module(tmp_path):
+    assert "No such file" in get_start_error(Server(load=tmp_path / "none"))
+    text = get_start_error(Server(load=make_dump(tmp_path, ["JSON.SET", "doc", "$", 1], modules="json")))
     assert "key 'doc'" in text
     assert "--modules all" in text
 
@@ -101,7 +101,7 @@ def test_a_missing_file_or_module(tmp_path):
 @pytest.mark.slow
 def test_all_shards_get_the_functions_and_indexes_of_several_dumps(tmp_path):
     shared = ["FUNCTION", "LOAD", LIBRARY], ["FT.CREATE", "all", "SCHEMA", "n", "NUMERIC"]
-    dumps = [dump_of(tmp_path / key, *shared, ["HSET", key, "n", 1], modules="search") for key in "ab"]
+    dumps = [make_dump(tmp_path / key, *shared, ["HSET", key, "n", 1], modules="search") for key in "ab"]
     with Cluster(primaries=2, load=dumps, modules="search") as cluster:
         for node in cluster.nodes:
             assert (node.run("DBSIZE"), len(node.run("FUNCTION", "LIST"))) == (1, 1)
@@ -109,7 +109,7 @@ def test_all_shards_get_the_functions_and_indexes_of_several_dumps(tmp_path):
 
 
 def test_expired_keys_are_counted(tmp_path):
-    dump = dump_of(tmp_path, ["SET", "old", 1, "EX", 100], ["SET", "new", 1, "EX", 1000])
+    dump = make_dump(tmp_path, ["SET", "old", 1, "EX", 100], ["SET", "new", 1, "EX", 1000])
     servers = Server(load=dump)
     servers.load_time_ms = round(1000 * (time.time() + 500))
     with servers:

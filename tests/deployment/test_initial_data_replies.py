@@ -62,12 +62,12 @@ def data_file(tmp_path):
     return tmp_path / "data"
 
 
-def requests_of(case):
+def make_requests(case):
     values = values_for(SIZE) | {"i": SIZE + 1, "id": f"{SIZE + 1}-1"}
     return [[word.encode("latin-1") for word in words] for words in case.requests(values)]
 
 
-async def replies_to(node, requests):
+async def send_and_read(node, requests):
     async with peer(node.port) as client:
         client.send(b"".join(map(encode, [*requests, ["ECHO", "the end"]])))
         replies = []
@@ -78,32 +78,32 @@ async def replies_to(node, requests):
     return replies
 
 
-def reading_requests(node):
+def list_read_only_requests(node):
     table = node.server.state.table
-    requests = [request for case in DATA_CASES for request in requests_of(case)]
+    requests = [request for case in DATA_CASES for request in make_requests(case)]
     entries = [(request, table.find(request)) for request in requests]
     return [request for request, entry in entries if entry and READONLY in entry.command.flags]
 
 
-async def picture(node):
-    """The replies to all reading requests, and then to all cases."""
+async def collect_replies(node):
+    """Run all read-only requests and then all cases, and return the replies by request."""
     seen = {}
-    for number, request in enumerate(reading_requests(node)):
-        seen[number, b" ".join(request)] = await replies_to(node, [request])
+    for number, request in enumerate(list_read_only_requests(node)):
+        seen[number, b" ".join(request)] = await send_and_read(node, [request])
     for case in DATA_CASES:
-        seen[case.line] = await replies_to(node, requests_of(case))
+        seen[case.line] = await send_and_read(node, make_requests(case))
     if node.server.cluster is not None:  # Gossip draws from the same random numbers.
         return {question: replies for question, replies in seen.items() if not RANDOM.search(str(question))}
     return seen
 
 
 async def read(node):
-    await replies_to(node, reading_requests(node))
+    await send_and_read(node, list_read_only_requests(node))
 
 
 async def write(node):
     for case in DATA_CASES:
-        await replies_to(node, requests_of(case))
+        await send_and_read(node, make_requests(case))
 
 
 async def wait(node):
@@ -112,7 +112,7 @@ async def wait(node):
 
 async def drop_the_index(node):
     await write(node)
-    await replies_to(node, [["FT.DROPINDEX", "index"]])
+    await send_and_read(node, [["FT.DROPINDEX", "index"]])
 
 
 async def flush(node):
@@ -127,24 +127,24 @@ async def crash(node):
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 @virtual_time(limit_s=3600)
-async def test_each_command_replies_as_in_the_first_test(shape, data_file):
+async def test_each_command_gives_the_same_reply_after_any_test_and_a_reset(shape, data_file):
     different = {}
     async with shape(load=data_file, redis_version="8.10", seed=1) as servers:
         node = getattr(servers, "nodes", [servers])[0]
         await servers.reset()
-        first = await picture(node)
+        first = await collect_replies(node)
         for earlier_test in (read, write, wait, drop_the_index, flush, crash):
             await servers.reset()
             await earlier_test(node)
             await servers.reset()
-            for question, replies in (await picture(node)).items():
+            for question, replies in (await collect_replies(node)).items():
                 if replies != first[question]:
                     different[earlier_test.__name__, question] = (first[question], replies)
     assert different == {}
 
 
 @virtual_time
-async def test_a_document_that_was_rewound_is_found_in_its_place(tmp_path):
+async def test_a_restored_document_keeps_its_position_in_search_results(tmp_path):
     lines = [f"HSET doc:{number} text shoe\nEXPIRE doc:{number} {100 + number}" for number in range(500)]
     (tmp_path / "data").write_text("\n".join(["FT.CREATE index SCHEMA text TEXT", *lines]))
     question = ("FT.AGGREGATE", "index", "*", "LOAD", 1, "__key", "LIMIT", 0, 2)

@@ -38,7 +38,7 @@ def data_file(tmp_path):
     return tmp_path / "data.redis"
 
 
-def nodes_of(servers):
+def list_data_nodes(servers):
     return [node for node in getattr(servers, "nodes", [servers]) if not node.server.config.is_sentinel]
 
 
@@ -48,9 +48,9 @@ def without_times(copy, now_ms):
     return copy.is_timed or copy.content
 
 
-def data_of(servers):
-    """For each node, its keys with their values, and its definitions."""
-    copies = [InitialData.copy_from(node.server) for node in nodes_of(servers)]
+def copy_data(servers):
+    """Return the keys, values, functions, indexes and scripts of each node."""
+    copies = [InitialData.copy_from(node.server) for node in list_data_nodes(servers)]
     return [
         (
             {at: without_times(copy, each.time_ms) for at, copy in each.keys.items()},
@@ -64,20 +64,20 @@ def data_of(servers):
 
 async def write(servers):
     for command in ("LPOP {b}jobs", "DEL {b}session", "INCR b", "SET {b}new 1", "SCRIPT FLUSH"):
-        nodes_of(servers)[0].run(*command.split())
+        list_data_nodes(servers)[0].run(*command.split())
 
 
 async def flush(servers):
-    nodes_of(servers)[0].run("FLUSHALL")
+    list_data_nodes(servers)[0].run("FLUSHALL")
 
 
 async def reload(servers):
     await write(servers)
-    nodes_of(servers)[0].run("DEBUG", "RELOAD")
+    list_data_nodes(servers)[0].run("DEBUG", "RELOAD")
 
 
 async def lose_the_primary(servers):
-    first, *others = nodes_of(servers)
+    first, *others = list_data_nodes(servers)
     await write(servers)
     first.kill()
     await asyncio.sleep(10)
@@ -88,7 +88,7 @@ async def lose_the_primary(servers):
 
 async def restart_the_last(servers):
     await write(servers)
-    await nodes_of(servers)[-1].restart()
+    await list_data_nodes(servers)[-1].restart()
     await asyncio.sleep(3)
 
 
@@ -98,25 +98,25 @@ async def restart_the_last(servers):
 @virtual_time(limit_s=600)
 async def test_a_reset_returns_to_the_initial_data(shape, has_aof, data_file):
     async with shape(load=data_file, config={**CONFIG, "appendonly": has_aof}) as servers:
-        first = data_of(servers)
+        first = copy_data(servers)
         assert sum(len(keys) for keys, *_ in first) == 103 * min(len(first), 2)
         for change in (write, flush, reload, lose_the_primary, restart_the_last, write):
             await change(servers)
             await servers.reset()
-            assert data_of(servers) == first, change.__name__
-            assert nodes_of(servers)[0].run("TTL", "{b}session") == 100
+            assert copy_data(servers) == first, change.__name__
+            assert list_data_nodes(servers)[0].run("TTL", "{b}session") == 100
 
 
 @pytest.mark.slow
 @virtual_time(limit_s=600)
 async def test_a_replica_has_the_initial_data_after_a_reset_and_a_restart(data_file):
     async with SentinelGroup(replicas=1, sentinels=0, load=data_file) as group:
-        first = data_of(group)
+        first = copy_data(group)
         group.primary.kill()
         await group.reset()
         await group.nodes[1].restart()
         await group.wait_ready()
-        assert data_of(group) == first
+        assert copy_data(group) == first
 
 
 @pytest.mark.slow
@@ -140,11 +140,11 @@ async def test_a_reset_undoes_every_command(tmp_path):
     (tmp_path / "data").write_bytes(b"".join(encode(tagged(line).split()) for line in data_lines(SIZE)))
     async with Server(load=tmp_path / "data", redis_version="8.10") as server:
         values = values_for(SIZE) | {"dump": server.run("DUMP", f"{TAG}zset").decode("latin-1")}
-        first = data_of(server)
+        first = copy_data(server)
         for case in CASES:
             await play(server, [case], values)
             await server.reset()
-            assert data_of(server) == first, case.line
+            assert copy_data(server) == first, case.line
 
 
 @pytest.mark.slow
@@ -158,7 +158,7 @@ def test_modules_find_the_keys_after_a_restart(tmp_path):
 
 
 @virtual_time(limit_s=600)
-async def test_long_lived_clients(data_file):
+async def test_a_reset_serves_blocked_clients_and_sends_no_keyspace_events(data_file):
     async with (
         Server(load=data_file, config={"notify-keyspace-events": "KEA"}) as server,
         peer(server.port) as worker,
@@ -196,7 +196,7 @@ def test_many_ttls_are_renewed_less_often_than_a_short_one():
 
 @pytest.mark.parametrize("command", [["SAVE"], ["BGSAVE"], ["CONFIG", "SET", "save", "1 1"]], ids=" ".join)
 @virtual_time
-async def test_saving_costs_no_connection(command):
+async def test_a_reset_after_a_save_keeps_clients_and_deletes_the_dump(command):
     async with Server() as server, peer(server.port) as client:
         await client.call("SET", "k", 1)
         await client.call(*command)
@@ -211,7 +211,7 @@ async def test_saving_costs_no_connection(command):
 @pytest.mark.parametrize(
     "options", [("-n1",), ("-oredis_server_env=URL", "--redis-find-bugs", "--redis-fault-budget=8")]
 )
-def test_the_ini_option_and_the_marker(pytester, data_file, options):
+def test_the_load_marker_overrides_the_ini_option(pytester, data_file, options):
     pytester.makeini(f"[pytest]\nredis_load = {data_file}\nasyncio_default_fixture_loop_scope = function")
     pytester.makefile(".redis", other="SET b other")
     pytester.makepyfile("""

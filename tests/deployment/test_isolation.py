@@ -65,23 +65,25 @@ def ask(node, request):
         return str(error)
 
 
-def settled(content):
-    """The lines of nodes.conf or redis.conf, without ids and times."""
+def normalize_conf(content):
+    """Return the sorted lines of nodes.conf or redis.conf, without ids and times."""
     return sorted(
         re.sub(rb"\b[0-9a-f]{40}\b|(?<= )\d+ \d+(?= \d+ \w*connected)|dis(?=conn)", b"", content).splitlines()
     )
 
 
-async def picture(nodes):
-    """The replies, files and behaviour of a deployment."""
+async def observe_deployment(nodes):
+    """Return the replies, files and behaviour of a deployment, for a comparison with a new one."""
     seen = {}
     for at, node in enumerate(nodes):
         fields = [line.partition(":") for line in node.run("INFO", "everything").decode().splitlines()]
         seen |= {(at, name): value for name, _, value in fields if not RUNNING_FIGURES.search(name)}
         disk = node.server.disk
-        seen |= {(at, path): path.endswith(".conf") and settled(disk.read(path)) for path in disk._files}
+        seen |= {
+            (at, path): path.endswith(".conf") and normalize_conf(disk.read(path)) for path in disk._files
+        }
         if node.server.cluster is not None:
-            seen[at, "nodes"] = settled(node.run("CLUSTER", "NODES"))
+            seen[at, "nodes"] = normalize_conf(node.run("CLUSTER", "NODES"))
         if node.server.sentinel is not None:  # SENTINEL DEBUG would itself cause a restart.
             seen[at, "periods"] = repr(node.view.periods)
     for at, node in enumerate(nodes):  # only now, since modules pass questions on to other nodes
@@ -94,8 +96,8 @@ async def picture(nodes):
     return seen
 
 
-def names_of(node):
-    """The name of each command and subcommand, by its entry in the command table."""
+def get_command_names(node):
+    """Return the name of each command and subcommand, by its entry in the command table."""
     return {
         each: b"|".join(filter(None, (name, subname))).decode()
         for name, entry in node.server.state.table.entries.items()
@@ -105,7 +107,7 @@ def names_of(node):
 
 async def play(node, cases, values):
     """Send each case on a connection of its own. Returns the names of the commands that were accepted."""
-    accepted, table, names = set(), node.server.state.table, names_of(node)
+    accepted, table, names = set(), node.server.state.table, get_command_names(node)
     for number, case in enumerate(cases, SIZE + 1):
         async with peer(node.port) as client:
             for words in case.requests({"i": number, "id": f"{number}-1", **values}):
@@ -120,10 +122,10 @@ async def play(node, cases, values):
 
 
 async def play_and_reset(servers):
-    """Returns the commands of the tables, those that were accepted, and what was left after a reset."""
+    """Run all cases, with resets. Return all commands, the accepted ones, and the changes left by a reset."""
     nodes = list(getattr(servers, "nodes", [servers]))
-    new, accepted, left = await picture(nodes), set(), {}
-    commands = {name: entry.command for node in nodes for entry, name in names_of(node).items()}
+    new, accepted, left = await observe_deployment(nodes), set(), {}
+    commands = {name: entry.command for node in nodes for entry, name in get_command_names(node).items()}
 
     def is_administrative(case):
         return any(ADMIN in commands[name].flags for name in case.commands(commands) & commands.keys())
@@ -131,7 +133,7 @@ async def play_and_reset(servers):
     async def reset(title):
         await servers.reset()
         await asyncio.sleep(0.01)  # until the nodes have seen the end of closed connections
-        now = await picture(nodes)
+        now = await observe_deployment(nodes)
         if changed := {
             key: (new.get(key), now.get(key)) for key in new | now if new.get(key) != now.get(key)
         }:

@@ -95,7 +95,7 @@ def is_down(port):
     return False
 
 
-def copy_on(replica):
+def read_from_replica(replica):
     with RawClient(replica) as client:
         client.call("READONLY")
         return client.call("GET", "b")
@@ -106,7 +106,7 @@ def write(nodes, value):
         assert client.call("SET", "b", value) == b"+OK\r\n"
 
 
-def test_each_operation_has_its_method():
+def test_each_fault_operation_has_a_method_in_operations():
     assert all(hasattr(Operations, f"_{name}") for name in typing.get_args(Operation))
 
 
@@ -127,7 +127,7 @@ def test_a_snapshot_brings_the_data_back(nodes):
     write(nodes, "changed")
     nodes.restore()
     assert ask(nodes.ports[0], "GET", "b") == b"kept"
-    assert len(nodes.ports) == 1 or b"kept" in copy_on(nodes.ports[2])
+    assert len(nodes.ports) == 1 or b"kept" in read_from_replica(nodes.ports[2])
 
 
 def test_an_orderly_restart_keeps_the_data(nodes):
@@ -144,7 +144,7 @@ def test_an_orderly_restart_keeps_the_data(nodes):
     assert "is stopped" in nodes.events()
 
 
-def test_the_clock_is_frozen_and_moved(nodes, way):
+def test_a_frozen_clock_moves_only_when_advanced(nodes, way):
     if way == "processes":
         with pytest.raises(RefusedError, match="with --processes"):
             nodes.advance(1)
@@ -157,7 +157,7 @@ def test_the_clock_is_frozen_and_moved(nodes, way):
 
 
 @shapes("server")
-def test_a_server_is_replaced_in_place(nodes):
+def test_a_replaced_single_server_keeps_its_port_and_data(nodes):
     write(nodes, "kept")
     if isinstance(nodes, ByPython):
         assert nodes.replace(nodes.ports[0]) == nodes.ports[0]
@@ -168,7 +168,7 @@ def test_a_server_is_replaced_in_place(nodes):
 
 
 @several
-def test_a_node_is_killed_stopped_and_started(nodes):
+def test_a_killed_or_stopped_replica_has_the_data_after_its_start(nodes):
     replica = nodes.ports[2]
     write(nodes, "kept")
     for end in (nodes.kill, lambda port: nodes.stop(port, save=False)):
@@ -176,7 +176,7 @@ def test_a_node_is_killed_stopped_and_started(nodes):
         assert is_down(replica)
         nodes.start(replica)
         nodes.wait()
-        assert b"kept" in copy_on(replica)
+        assert b"kept" in read_from_replica(replica)
     assert f"{replica} is killed" in nodes.events()
 
 
@@ -221,7 +221,7 @@ def test_a_failover_is_undone_by_a_reset(nodes, shape):
 def test_a_replica_is_added_and_removed(nodes, shape):
     write(nodes, "kept")
     added = nodes.add(nodes.ports[0])
-    wait_until(lambda: b"kept" in copy_on(added))
+    wait_until(lambda: b"kept" in read_from_replica(added))
     with pytest.raises(RefusedError, match="cannot be removed"):
         nodes.remove(nodes.ports[0])
     nodes.remove(added)
@@ -232,7 +232,7 @@ def test_a_replica_is_added_and_removed(nodes, shape):
 
 
 @shapes("cluster")
-def test_a_node_is_replaced_by_another(nodes):
+def test_the_successor_of_a_replaced_node_has_its_data(nodes):
     second = nodes.ports[1]
     ask(second, "SET", "a", "kept")
     successor = nodes.replace(second)

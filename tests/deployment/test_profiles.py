@@ -1,4 +1,4 @@
-"""Servers that stand in for a hosted service, and the check for one."""
+"""Servers that emulate a hosted service, and the check that reports what that service would refuse."""
 
 import json
 import re
@@ -76,7 +76,7 @@ ACCEPTED = [
 ]
 
 
-def errors_of(url, lines):
+def send_and_collect_errors(url, lines):
     """Send the requests, and return the error replies as they are on the wire."""
     connection = redis.ConnectionPool.from_url(url, protocol=2).make_connection()
     connection.connect()
@@ -88,9 +88,9 @@ def errors_of(url, lines):
     return found
 
 
-def checked(name, lines):
+def run_check(name, lines):
     with Server() as server, ClusterCheck(hosted=name) as check:
-        errors_of(server.url, lines)
+        send_and_collect_errors(server.url, lines)
     return check.report()
 
 
@@ -101,19 +101,19 @@ def plain_client(url):
 @pytest.mark.parametrize(("name", "rule", "lines", "error"), REFUSED, ids=lambda value: str(value)[:30])
 def test_the_server_refuses_what_the_check_reports(name, rule, lines, error, monkeypatch):
     with Server(hosted=name) as server:
-        assert errors_of(server.url, lines)[-1].startswith(error)
+        assert send_and_collect_errors(server.url, lines)[-1].startswith(error)
     monkeypatch.setattr("pyredis_cluster.finders.callers.Caller.is_of_suite", False)
-    (finding,) = checked(name, lines).errors
+    (finding,) = run_check(name, lines).errors
     assert finding.rule == rule
     assert load_profile(name).title in finding.problem
     assert re.fullmatch(r"https://\S+ \(\d{4}-\d\d-\d\d\)", finding.source)
 
 
 @pytest.mark.parametrize(("name", "lines"), ACCEPTED, ids=[name for name, _ in ACCEPTED])
-def test_the_rest_is_accepted(name, lines):
+def test_allowed_requests_are_neither_refused_nor_reported(name, lines):
     with Server(hosted=name) as server:
-        assert errors_of(server.url, lines) == []
-    assert checked(name, lines).findings == []
+        assert send_and_collect_errors(server.url, lines) == []
+    assert run_check(name, lines).findings == []
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def test_the_rest_is_accepted(name, lines):
         (None, "EVAL redis.call('GET','b') 0", ["undeclared_key"]),
     ],
 )
-def test_an_application_without_keys_is_checked(name, request_, rules):
+def test_requests_without_keys_are_checked(name, request_, rules):
     with Server() as server, ClusterCheck(hosted=name) as check:
         server.client().execute_command(*request_.split())
     assert check.report().requests == 1
@@ -134,7 +134,7 @@ def test_an_application_without_keys_is_checked(name, request_, rules):
 @pytest.mark.parametrize(
     ("case", "count"), [("CLIENT SETNAME", 0), ("client|setname", 0), ("CLIENT KILL", 1)]
 )
-def test_a_subcommand_is_accepted_as_the_report_names_it(case, count):
+def test_the_allow_list_accepts_both_spellings_of_a_subcommand(case, count):
     with Server() as server, ClusterCheck(hosted="memorystore", allow=[f"* {case}"]) as check:
         server.client().client_setname("shop")
     assert len(check.report().findings) == count
@@ -165,7 +165,7 @@ def test_the_requests_of_other_nodes_are_not_reported(name):
 )
 def test_servers_and_check_have_the_version_and_commands_of_the_service(name, line, release):
     def use(server):
-        assert errors_of(server.url, [line]) == []
+        assert send_and_collect_errors(server.url, [line]) == []
         assert server.client().info()["redis_version"] == release
 
     with Server(hosted=name) as server:
@@ -182,7 +182,7 @@ def test_servers_and_check_have_the_version_and_commands_of_the_service(name, li
 def test_a_chosen_version_replaces_that_of_the_profile(name, product, number):
     with Server(hosted=name, **{f"{product}_version": number}) as server:
         assert server.client().info()[f"{product}_version"].startswith(number)
-        assert len(errors_of(server.url, ["GETDEL a", "ACL SETUSER ann"])) == 1
+        assert len(send_and_collect_errors(server.url, ["GETDEL a", "ACL SETUSER ann"])) == 1
 
 
 @pytest.mark.long
@@ -195,7 +195,7 @@ def test_a_chosen_version_replaces_that_of_the_profile(name, product, number):
         ("--check-for azure-managed", "7.4.7"),
     ],
 )
-def test_the_version_under_run(options, release):
+def test_run_reports_the_redis_version_of_the_service(options, release):
     code = "import os, redis; print(redis.from_url(os.environ['REDIS_URL']).info()['redis_version'])"
     assert run("run", *options.split(), "--", sys.executable, "-c", code).stdout.strip() == release
 
@@ -207,17 +207,19 @@ def test_elasticache_does_not_require_full_coverage():
 
 def test_the_endpoint_refuses_what_only_replicas_may_send():
     with SentinelGroup(hosted="azure-cache") as service:
-        assert errors_of(service.url, ["REPLCONF capa eof"])[0].startswith("ERR unknown command `REPLCONF`")
+        assert send_and_collect_errors(service.url, ["REPLCONF capa eof"])[0].startswith(
+            "ERR unknown command `REPLCONF`"
+        )
 
 
-def test_keyspace_events_never_come_on_a_serverless_cache():
-    (finding,) = checked(SERVERLESS, ["SUBSCRIBE __keyevent@0__:expired"]).errors
+def test_keyspace_events_are_reported_and_cannot_be_enabled_on_a_serverless_cache():
+    (finding,) = run_check(SERVERLESS, ["SUBSCRIBE __keyevent@0__:expired"]).errors
     assert finding.rule == "no_keyspace_events"
     with pytest.raises(ValueError, match="notify-keyspace-events cannot be changed: on Amazon"):
         Server(hosted=SERVERLESS, config={"notify-keyspace-events": "KEA"}).__enter__()
 
 
-def test_a_login_comes_before_the_rules_for_keys():
+def test_authentication_is_checked_before_the_cross_slot_rule():
     with Server(hosted="azure-managed", config={"requirepass": "secret"}) as server:
         url = f"redis://{server.host}:{server.port}?protocol=2"
         with plain_client(url) as stranger, pytest.raises(redis.AuthenticationError):
@@ -227,7 +229,7 @@ def test_a_login_comes_before_the_rules_for_keys():
 
 
 @pytest.mark.parametrize("name", list_built_in_profiles())
-def test_the_methods_of_a_test_keep_working(name):
+def test_snapshot_reset_and_restart_work_with_each_profile(name):
     with Server(hosted=name) as server:
         client = server.client()
         client.set("a", 1)
@@ -258,7 +260,7 @@ def test_elasticache_closes_an_old_connection_when_it_writes(script):
 
 @pytest.mark.parametrize("name", ["azure-cache", "azure-managed", "memorystore"])
 @pytest.mark.slow
-def test_the_others_close_old_connections_at_once(name):
+def test_azure_and_memorystore_close_old_connections_at_a_failover(name):
     with SentinelGroup(hosted=name) as service, plain_client(service.url) as client:
         assert (len(service.replicas), service.sentinels) == (1, [])
         client.set("a", 1)
@@ -272,7 +274,7 @@ def test_the_others_close_old_connections_at_once(name):
 
 
 @pytest.mark.parametrize(("name", "left"), [("azure-cache", 0), ("azure-managed", 0), ("memorystore", 1)])
-def test_idle_connections_end_on_the_clock_of_the_test(name, left):
+def test_the_idle_timeout_of_a_service_follows_the_test_clock(name, left):
     with Server(hosted=name) as server, plain_client(server.url) as client:
         client.ping()
         server.clock.advance(590)
@@ -282,7 +284,7 @@ def test_idle_connections_end_on_the_clock_of_the_test(name, left):
 
 
 @pytest.mark.parametrize(("name", "count"), [(SERVERLESS, 1), ("elasticache", 6), ("azure-managed-oss", 6)])
-def test_clusters(name, count):
+def test_a_hosted_cluster_has_the_node_count_and_rules_of_its_service(name, count):
     assert len(build_port_options("7000", Cluster, {"hosted": name})["ports"]) == count
     with Cluster(hosted=name) as cluster:
         client = cluster.client()
@@ -312,27 +314,30 @@ def test_clusters(name, count):
         ),
     ],
 )
-def test_wrong_options(kind, options, reason):
+def test_options_that_do_not_fit_a_profile_are_refused(kind, options, reason):
     with pytest.raises(ValueError, match=reason):
         kind(**options)
 
 
 @pytest.mark.parametrize("name", list_built_in_profiles())
-def test_our_files_pass_the_checks_for_those_of_users(name):
+def test_built_in_profiles_pass_validation_and_cite_their_sources(name):
     rules = load_profile(str(DATA / f"{name}.toml")).rules
     assert all(rule.source.startswith("https://") for rule in rules)
 
 
 @pytest.mark.parametrize(("encoding", "key"), [("utf-8", "fix"), ("utf-8-sig", "fix"), ("utf-16", "mend")])
-def test_the_file_of_the_manual(tmp_path, encoding, key):
+def test_the_example_profile_of_the_manual_works_in_each_encoding(tmp_path, encoding, key):
     page = (Path(__file__).parents[2] / "docs/tasks/hosted-redis.md").read_text("utf-8")
     text = re.findall(r"```toml\n(.*?)```", page, re.DOTALL)[0].replace("fix =", f"{key} =")
     path = tmp_path / "ours.toml"
     path.write_text(f'{text}[[rule]]\naccept = ["CONFIG GET"]\n{SOURCE}', encoding, newline="\r\n")
     with Server(hosted=path) as server:
         assert server.client().config_get("timeout") == {"timeout": "300"}
-        assert len(errors_of(server.url, ["FLUSHALL", "CONFIG SET timeout 1", "SAVE", "FLUSHDB"])) == 3
-    assert [finding.advice for finding in checked(path, ["FLUSHALL"]).errors] == ["Delete your own keys."]
+        assert (
+            len(send_and_collect_errors(server.url, ["FLUSHALL", "CONFIG SET timeout 1", "SAVE", "FLUSHDB"]))
+            == 3
+        )
+    assert [finding.advice for finding in run_check(path, ["FLUSHALL"]).errors] == ["Delete your own keys."]
 
 
 @pytest.mark.parametrize(
@@ -357,7 +362,7 @@ def test_the_file_of_the_manual(tmp_path, encoding, key):
         ('one_slot = true\nsource = "a"\n[[rule]]', 6, "a rule needs its `source`, and the `date`"),
     ],
 )
-def test_a_wrong_file_is_refused_with_its_line(tmp_path, rule, line, reason):
+def test_an_invalid_profile_is_refused_with_its_line_number(tmp_path, rule, line, reason):
     path = tmp_path / "wrong.toml"
     path.write_text(f'[[rule]]\nrefuse = ["KEYS", "FT.SEARCH"]\n{SOURCE}\n[[rule]]\n{rule}\n{SOURCE}')
     with pytest.raises(ValueError, match=rf"wrong.toml.*line {line}\b") as caught:
@@ -365,7 +370,7 @@ def test_a_wrong_file_is_refused_with_its_line(tmp_path, rule, line, reason):
     assert reason in str(caught.value)
 
 
-def test_a_server_without_a_profile_takes_the_usual_path():
+def test_a_server_without_a_profile_has_no_service_gate():
     with Server() as server:
         state = server._node.server.state
         assert (state.service, state.gate) == (None, 0)
@@ -373,7 +378,7 @@ def test_a_server_without_a_profile_takes_the_usual_path():
 
 @pytest.mark.long
 @pytest.mark.parametrize("how", ["plugin", "xdist", "run"])
-def test_the_suite_is_told_from_the_application(pytester, how):
+def test_refused_commands_are_errors_in_the_application_and_warnings_in_fixtures(pytester, how):
     pytester.makepyfile(
         shop="def start(client):\n    client.config_set('maxmemory', 0)\n    client.client_setname('shop')",
         conftest="""
@@ -440,7 +445,7 @@ def run(*words):
         ("azure-cache --primaries 3", ["cluster rebalance --cluster-threshold 0.0001", "status"]),
     ],
 )
-def test_our_tools_keep_working(options, steps):
+def test_status_cluster_tools_and_fault_work_on_a_hosted_service(options, steps):
     done = run("run", "--hosted", *options.split(), "--", sys.executable, "-c", TOOLS, *steps)
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search("unknown command .BGSAVE", done.stdout)
@@ -470,7 +475,7 @@ def test_a_directory_remembers_its_profile(tmp_path):
         ),
     ],
 )
-def test_wrong_options_of_run(options, reason):
+def test_run_refuses_options_that_do_not_fit_a_profile(options, reason):
     done = run("run", *options.split(), "--", sys.executable, "-c", "")
     assert done.returncode
     assert reason in done.stderr

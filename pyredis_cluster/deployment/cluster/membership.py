@@ -56,6 +56,7 @@ def _get_bus_port(node: LocalNode) -> int:
 
 
 def _meet(node: LocalNode, addresses: Sequence[tuple[str, int, int]]) -> None:
+    """Send CLUSTER MEET from a new node to each address, given as host, port and bus port."""
     driver = get_cluster_driver(node)
     # Accept writes at once. A primary refuses them for a while after a restart, since a replica may have
     # replaced it, but this node is new.
@@ -71,6 +72,7 @@ def _get_linked_ids(node: LocalNode) -> set[str]:
 
 
 async def _wait_until_serving(node: LocalNode) -> None:
+    """Wait until a new node sees its cluster as ok, and so accepts requests."""
     # While the new node was alone, it seemed to be cut off from most primaries. After a partition, such a
     # node refuses requests for a while. Skip that delay.
     driver = get_cluster_driver(node)
@@ -104,6 +106,8 @@ async def promote(replica: Member, *, force: bool, limit_s: float) -> None:
 
 
 async def _fail_over_with_retries(replica: LocalNode, force: bool, limit_s: float) -> None:
+    """Start a manual failover, and repeat it until `replica` is a primary. Raises TimeoutError."""
+
     def is_primary() -> bool:
         return replica.is_up and not replica.is_replica
 

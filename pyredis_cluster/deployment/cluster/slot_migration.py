@@ -108,6 +108,7 @@ class MigrationSteps(Generic[_MemberT]):
                 await self._transfer([key], index)
 
     async def _transfer(self, keys: list[bytes], index: int) -> None:
+        """Move keys of the database `index` to the target, with DUMP, RESTORE-ASKING and DEL."""
         async with stall_clients(self.source):
             for key in keys:
                 if (dumped := await self.source.call(_dump_key, index, key)) is not None:
@@ -163,6 +164,7 @@ def _dump_key(node: LocalNode, index: int, key: bytes) -> tuple[int, bytes] | No
 
 
 def _run_in_database(node: LocalNode, index: int, request: Sequence[str | bytes | int]) -> Any:
+    """Run a request on a node in the database `index`, even if the node is stalled, and return the reply."""
     with LocalClient(node.server) as client:
         if node.server.owns_process:  # See `stall_clients`.
             client.ignore_stall()

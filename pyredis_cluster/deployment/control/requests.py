@@ -38,6 +38,7 @@ class ControlRequests(Control):
         """The operations that are under way."""
 
     def perform(self, operation: Operation, arguments: Sequence[object]) -> Reply:
+        """Run an operation that never has to wait, and return its reply."""
         return at_once(self._run_operation(operation, arguments))
 
     def begin(
@@ -47,6 +48,7 @@ class ControlRequests(Control):
         arguments: Sequence[object],
         done: Callable[[Reply], object],
     ) -> None:
+        """Start an operation for the client `asking`, and call `done` with the reply when it is complete."""
         release = self._keep_connected(asking) if operation in ("reset", "restore") else None
 
         def send_reply(task: asyncio.Task[Reply]) -> None:

@@ -104,6 +104,7 @@ class Timeline:
             event.count += 1
 
     def _append(self, node: str, kind: str, fields: Fields, *, is_error: bool = False) -> Event:
+        """Create an event with truncated texts, store it, and pass it to the listeners."""
         fields = {name: it[:_MOST_CHARACTERS] if isinstance(it, str) else it for name, it in fields.items()}
         what = text_of(kind, fields)[:_MOST_CHARACTERS]
         event = Event(self._now_s() - self._begun_s, node, what, is_error=is_error)

@@ -86,6 +86,7 @@ def _require_text(line: bytes, number: int) -> None:
 
 
 def _read_bulk(file: io.BytesIO, number: int) -> bytes:
+    """Read one RESP bulk string of the command that begins at line `number`. Raises LineError."""
     header = _BULK.fullmatch(file.readline().strip())
     if header is None:
         raise LineError(number, "the RESP command has fewer arguments than it announces")

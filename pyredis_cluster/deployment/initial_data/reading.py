@@ -135,6 +135,7 @@ class InitialDataReader:
         return formats.is_written_by_server(content, lambda argv: is_data_command(argv, server))
 
     async def _read_dump(self, path: str, content: bytes) -> None:
+        """Load an RDB file. If commands follow the RDB data, load the whole file again as an AOF."""
         time_ms = self._find_ttl_start_ms({path: content})
         end = await self._start_new_loader(time_ms).load_dump(path, content)
         if formats.has_commands_at(content, end):

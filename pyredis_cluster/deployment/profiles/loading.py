@@ -120,6 +120,7 @@ class _ProfileReader:
         self._lines = text.split("\n")
 
     def read_profile(self) -> Profile:
+        """Validate the file, and return its profile. The rules of the profile named in `like` come first."""
         self._check_keys(self._file, _FILE_KEYS)
         like = self._file.get("like")
         if like is not None:
@@ -137,6 +138,7 @@ class _ProfileReader:
         return Profile(self._file.get("title", base.title), [*base.rules, *rules])
 
     def _parse_rule(self, table: dict[str, Any]) -> Rule:
+        """Validate one `[[rule]]` table, and convert it to a `Rule`."""
         self._check_keys(table, _RULE_KEYS | {"mend": str})
         if "mend" in table and table.setdefault("fix", table["mend"]) != table["mend"]:
             self._fail("mend", "`mend` is the old name of `fix`: keep only one of them")
@@ -202,6 +204,7 @@ class _ProfileReader:
         return directive.name, text
 
     def _check_keys(self, table: dict[str, Any], types: dict[str, type]) -> None:
+        """Raise ProfileError if `table` has a key that is not in `types`, or a value of another type."""
         for key, value in table.items():
             if key not in types:
                 self._check_choice(key, types)

@@ -36,6 +36,7 @@ class Replicated(Deployment[MemberT]):
         return [node for node in self.nodes if node in self._sentinels]
 
     async def _launch(self) -> None:
+        """Start the primary, then the replicas, then the sentinels, and wait until all are serving."""
         # A replica that cannot connect to its primary tries again only after a second, and a sentinel that
         # finds a disconnected replica looks again even later. So each group waits for the one before it.
         servers = self.servers

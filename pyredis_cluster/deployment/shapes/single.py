@@ -292,6 +292,7 @@ class Deployment(Generic[MemberT]):
         raise UnsupportedError("a single server gets no other nodes: start it with a replica")
 
     async def _start_new_node(self) -> MemberT:
+        """Create a node, add it to the deployment, and start it. Raises StartError."""
         self._require_temporary_nodes(
             "cannot be added or replaced, because it remembers the ports of the nodes"
         )

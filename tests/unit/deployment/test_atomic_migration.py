@@ -11,7 +11,7 @@ products = pytest.mark.parametrize("product", [{"valkey_version": "9.0"}, {"redi
 @products
 @pytest.mark.parametrize("tls", [False, pytest.param(True, marks=pytest.mark.slow)])
 @pytest.mark.slow
-async def test_slots_of_several_owners_move(product, tls):
+async def test_slots_of_several_owners_move_with_their_keys(product, tls):
     config = {"requirepass": "secret"}
     async with Cluster(replicas_per_primary=0, config=config, tls=tls, **product) as cluster:
         target = cluster.node_for("a")
@@ -24,7 +24,7 @@ async def test_slots_of_several_owners_move(product, tls):
 
 
 @products
-async def test_a_failure_is_raised_and_reset_forgets_it(product):
+async def test_a_failed_migration_raises_and_a_reset_clears_its_status(product):
     async with Cluster(primaries=2, replicas_per_primary=0, **product) as cluster:
         migration = await cluster.half_migrate("b", atomic=True)
         migration.target.run("FLUSHALL")
@@ -35,7 +35,7 @@ async def test_a_failure_is_raised_and_reset_forgets_it(product):
         assert migration.source.server.slot_migrations.status() == []
 
 
-async def test_older_versions_refuse():
+async def test_older_versions_refuse_an_atomic_migration():
     async with Cluster(primaries=2, replicas_per_primary=0) as cluster:
         with pytest.raises(ValueError, match=r"needs redis-version 8\.4"):
             await cluster.half_migrate("b", atomic=True)

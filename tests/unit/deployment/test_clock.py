@@ -24,7 +24,7 @@ DAY_S = 86_400
 
 
 class TestServer:
-    async def test_a_key_that_expires_in_a_year(self) -> None:
+    async def test_a_key_expires_when_the_clock_is_advanced_by_a_year(self) -> None:
         async with Server(config={"notify-keyspace-events": "Ex"}) as server, server.client() as client:
             await client.set("key", "value", ex=365 * DAY_S)
             channel = client.pubsub(ignore_subscribe_messages=True)
@@ -40,7 +40,7 @@ class TestServer:
             assert message["data"] == b"key"
             await channel.aclose()
 
-    async def test_what_servers_tell_of_time_follows(self) -> None:
+    async def test_time_idletime_and_uptime_follow_the_clock(self) -> None:
         async with Server() as server, server.client() as client:
             await client.set("key", "value")
             await server.clock.advance(hours=1)
@@ -49,7 +49,7 @@ class TestServer:
             assert await client.object("IDLETIME", "key") in range(3600, 3605)
             assert (await client.info("server"))["uptime_in_seconds"] in range(3600, 3605)
 
-    async def test_long_waits_end_in_order(self) -> None:
+    async def test_blocked_clients_time_out_in_order(self) -> None:
         async with Server() as server:
             ended: list[int] = []
 
@@ -77,7 +77,7 @@ class TestServer:
             assert await asyncio.wait_for(reader.read(), 5) == b""
             writer.close()
 
-    async def test_time_stands_still(self) -> None:
+    async def test_ttls_do_not_run_down_while_the_clock_is_frozen(self) -> None:
         async with Server() as server, server.client() as client:
             server.clock.freeze()
             await client.set("key", "value", px=20)
@@ -92,7 +92,7 @@ class TestServer:
             while await client.exists("key"):
                 pass
 
-    async def test_what_is_no_time(self) -> None:
+    async def test_advance_refuses_invalid_durations_and_concurrent_calls(self) -> None:
         async with Server() as server:
             for seconds in (-1, float("nan"), float("inf")):
                 with pytest.raises(ValueError, match="time can be moved on by some seconds"):
@@ -103,7 +103,9 @@ class TestServer:
                 await server.clock.advance(60)
             await first
 
-    async def test_what_would_take_for_ever_is_an_error(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test_advance_raises_if_a_repeating_timer_needs_too_many_jumps(
+        self, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         monkeypatch.setattr("pyredis_cluster.deployment.time.clock._MOST_JUMPS", 5)
         async with Server() as server:
 
@@ -123,7 +125,7 @@ class TestServer:
             assert server.clock.time() == server.clock.time()
             server.clock.unfreeze()
 
-    def test_who_is_lent_a_server_has_the_real_time(self) -> None:
+    def test_a_pooled_server_has_the_real_time_again_in_the_next_test(self) -> None:
         pool = Pool(LoopThread())
         try:
             for _ in range(2):
@@ -135,7 +137,7 @@ class TestServer:
         finally:
             pool.close()
 
-    async def test_from_another_loop(self) -> None:
+    async def test_the_clock_can_be_advanced_from_another_event_loop(self) -> None:
         pool = Pool(LoopThread())
         try:
             with pool.lend(Server, {}) as lent:
@@ -146,21 +148,21 @@ class TestServer:
             pool.close()
 
 
-def _worries(servers: Cluster | SentinelGroup) -> list[str]:
-    """The log lines about unreachable servers or closed connections."""
+def _find_failure_logs(servers: Cluster | SentinelGroup) -> list[str]:
+    """Return the log lines about unreachable servers or closed connections."""
     words = ("ail", "imeout", "imedout", "lost", "+sdown", "+tilt", "isconnect", "reboot")
     lines = [line for node in servers.nodes for line in node.log]
     return [line for line in lines if any(word in line for word in words)]
 
 
-def _forget_logs(servers: Cluster | SentinelGroup) -> None:
+def _clear_logs(servers: Cluster | SentinelGroup) -> None:
     for node in servers.nodes:
         node.log.clear()
 
 
 @pytest.mark.slow
 class TestCluster:
-    async def test_a_failover_takes_the_time_it_takes(self) -> None:
+    async def test_a_failover_happens_only_after_the_node_timeout(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster, cluster.client() as client:
             await client.set("key", "value")
             lost = cluster.node_for("key")
@@ -173,18 +175,18 @@ class TestCluster:
             assert await client.get("key") == b"value"
 
     @pytest.mark.long
-    async def test_nobody_is_taken_for_dead_in_a_year(self) -> None:
+    async def test_advancing_a_year_marks_no_node_as_failed(self) -> None:
         async with Cluster() as cluster:
             cluster.node_for("key").run("SET", "key", "value", "EX", 365 * DAY_S)
-            _forget_logs(cluster)
+            _clear_logs(cluster)
             for days in (300, 65):
                 await cluster.clock.advance(days=days, seconds=1)
-                assert not _worries(cluster)
+                assert not _find_failure_logs(cluster)
                 await cluster.wait_ready(limit_s=5)
             # The key has expired on the replica, too.
             assert [node.run("DBSIZE") for node in cluster.nodes] == [0] * 6
 
-    async def test_pauses_end_within_it(self) -> None:
+    async def test_advance_ends_a_timed_pause_but_not_an_unlimited_one(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             napping, asleep = cluster.nodes[0], cluster.nodes[1]
             napping.pause(10)
@@ -199,18 +201,18 @@ class TestCluster:
             assert asleep.is_replica
 
     @pytest.mark.long
-    async def test_faults_of_connections_take_its_time(self) -> None:
+    async def test_latency_and_partitions_follow_the_advanced_clock(self) -> None:
         async with Cluster(node_timeout_ms=15_000) as cluster:
             for node in cluster.nodes:
                 node.faults.wire(wires=["bus", "replication"], latency_ms=200)
             await cluster.clock.advance(seconds=60)
-            assert not _worries(cluster)
+            assert not _find_failure_logs(cluster)
             cluster.partition(cluster.nodes[:1], cluster.nodes[1:])
             await cluster.clock.advance(seconds=60)
             assert not cluster.nodes[0].core.ok
             assert cluster.nodes[3] in cluster.primaries
 
-    def test_a_reset_sets_it_back(self) -> None:
+    def test_a_reset_sets_the_clock_back(self) -> None:
         with Cluster(primaries=1) as cluster:
             cluster.clock.advance(days=1)
             cluster.reset()
@@ -222,7 +224,7 @@ class TestCluster:
 
 @pytest.mark.slow
 class TestSentinelGroup:
-    async def test_a_failover_is_over(self) -> None:
+    async def test_advance_completes_a_sentinel_failover(self) -> None:
         async with SentinelGroup(down_after_ms=15_000) as group:
             lost = group.primary
             lost.kill()
@@ -231,11 +233,11 @@ class TestSentinelGroup:
             await group.wait_ready()
 
     @pytest.mark.long
-    async def test_a_month_is_no_reason_for_alarm(self) -> None:
+    async def test_advancing_a_month_logs_no_failure(self) -> None:
         async with SentinelGroup(config={"repl-timeout": 10}) as group:
-            _forget_logs(group)
+            _clear_logs(group)
             await group.clock.advance(days=30)
-            assert not _worries(group)
+            assert not _find_failure_logs(group)
 
 
 def stop_time(monkeypatch: pytest.MonkeyPatch, module: str) -> None:
@@ -261,7 +263,7 @@ class TestClientsOfClusters:
             assert client.get("key") == b"value"
 
     @pytest.mark.slow
-    async def test_asynchronous(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test_an_asyncio_client_finds_the_new_primary(self, monkeypatch: pytest.MonkeyPatch) -> None:
         async with Cluster() as cluster, cluster.client(retry=AsyncRetry(NoBackoff(), 1)) as client:
             await client.set("key", "value")
             stop_time(monkeypatch, "redis.asyncio.cluster")
@@ -275,22 +277,22 @@ class TestClientsOfClusters:
 class TestVirtualTime:
     @virtual_time
     @pytest.mark.long
-    async def test_a_year(self) -> None:
+    async def test_advancing_a_year_expires_keys_and_ends_sleeps(self) -> None:
         loop = asyncio.get_running_loop()
         async with Cluster() as cluster, cluster.client() as client:
             await client.set("key", "value", ex=365 * DAY_S)
             waiting = asyncio.create_task(asyncio.sleep(100 * DAY_S))
-            _forget_logs(cluster)
+            _clear_logs(cluster)
             await cluster.clock.advance(days=364)
             assert waiting.done()
             assert loop.time() == pytest.approx(364 * DAY_S, abs=1)
             assert await client.get("key") == b"value"
             await cluster.clock.advance(days=1)
             assert await client.get("key") is None
-            assert not _worries(cluster)
+            assert not _find_failure_logs(cluster)
 
     @virtual_time
-    async def test_several_at_once(self) -> None:
+    async def test_all_servers_share_one_clock(self) -> None:
         async with Server() as one, Server() as other, Redis(port=other.port) as client:
             await client.set("key", "value", ex=300 * DAY_S)
             await one.clock.advance(days=300)
@@ -298,7 +300,7 @@ class TestVirtualTime:
             assert await client.get("key") is None
 
     @virtual_time
-    async def test_needs_no_freezing(self) -> None:
+    async def test_freeze_and_unfreeze_are_refused(self) -> None:
         async with Server() as server:
             calls: list[Callable[[], None]] = [server.clock.freeze, server.clock.unfreeze]
             for call in calls:

@@ -14,7 +14,7 @@ LIMIT_S = 30
 
 
 @virtual_time
-async def test_failover_of_a_cluster() -> None:
+async def test_the_steps_of_a_cluster_failover_are_recorded_in_order() -> None:
     async with Cluster(node_timeout_ms=1000) as cluster:
         lost, witness, _, replica, *_ = cluster.nodes
         lost.kill()
@@ -48,7 +48,7 @@ async def test_failover_of_a_cluster() -> None:
 
 
 @virtual_time
-async def test_migration_of_a_slot() -> None:
+async def test_the_steps_of_a_slot_migration_are_recorded_in_order() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0) as cluster:
         source, target = cluster.nodes
         migration = await cluster.half_migrate(7)
@@ -63,7 +63,7 @@ async def test_migration_of_a_slot() -> None:
         ]
 
 
-async def test_errors_of_clients_and_faults() -> None:
+async def test_error_replies_faults_and_pauses_are_recorded() -> None:
     async with Server() as server, peer(server.port) as client:
         await client.call("PING")
         (address,) = [session.address for session in server.server.state.sessions.values()]
@@ -95,7 +95,7 @@ async def test_errors_of_clients_and_faults() -> None:
 
 
 @pytest.mark.parametrize("version", ["7.2", "6.2"])
-async def test_a_handshake_with_optional_parts_is_no_event(version: str) -> None:
+async def test_errors_for_optional_handshake_commands_are_not_recorded(version: str) -> None:
     async with Server(config={"redis-version": version}) as server, peer(server.port) as client:
         await client.call("CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", "none")
         await client.call("CLIENT", "SETINFO", "LIB-NAME", "redis-py")
@@ -104,7 +104,7 @@ async def test_a_handshake_with_optional_parts_is_no_event(version: str) -> None
         assert [event.what for event in server.events] == ["starts"]
 
 
-async def test_connections_that_are_closed_for_their_output() -> None:
+async def test_closing_a_client_at_its_output_limit_is_recorded() -> None:
     config = {"client-output-buffer-limit": "normal 100kb 0 0"}
     async with Server(config=config) as server, peer(server.port) as client:
         await client.call("SETRANGE", "key", 20_000_000, "x")
@@ -115,7 +115,7 @@ async def test_connections_that_are_closed_for_their_output() -> None:
 
 
 @virtual_time
-async def test_sentinels() -> None:
+async def test_the_steps_of_a_sentinel_failover_are_recorded() -> None:
     async with SentinelGroup() as group:
         lost, sentinel = group.primary, group.sentinels[0]
         lost.kill()
@@ -133,7 +133,7 @@ async def test_sentinels() -> None:
         assert f" clients that {group.primary.address} is the primary." in text
 
 
-def test_the_time_line_is_bounded_and_errors_are_counted() -> None:
+def test_the_timeline_is_bounded_and_counts_repeated_errors() -> None:
     now_s = 10.0
     timeline = Timeline(lambda: now_s)
     for number in range(2000):

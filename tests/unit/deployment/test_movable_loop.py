@@ -10,19 +10,19 @@ from pyredis_cluster.deployment.time.movable_loop import MovableClock, MovableLo
 from pyredis_cluster.deployment.waiting import until
 
 
-def movable() -> MovableLoop:
+def make_movable_loop() -> MovableLoop:
     return MovableLoop(asyncio.get_running_loop())
 
 
-async def test_timers_fire_by_real_time() -> None:
-    loop, fired = movable(), asyncio.Event()
+async def test_timers_fire_in_real_time_if_the_clock_is_not_moved() -> None:
+    loop, fired = make_movable_loop(), asyncio.Event()
     loop.call_later(0.002, fired.set)
     async with asyncio.timeout(5):
         await fired.wait()
 
 
-async def test_time_passes_at_once_and_in_order() -> None:
-    loop = movable()
+async def test_pass_until_fires_the_due_timers_in_order() -> None:
+    loop = make_movable_loop()
     began_s = loop.time()
     fired: list[tuple[str, float]] = []
 
@@ -40,8 +40,8 @@ async def test_time_passes_at_once_and_in_order() -> None:
     assert loop.time() - began_s >= 100
 
 
-async def test_what_was_due_later_is_due_sooner_after_a_move() -> None:
-    loop, fired = movable(), asyncio.Event()
+async def test_moving_the_clock_shortens_the_wait_for_a_later_timer() -> None:
+    loop, fired = make_movable_loop(), asyncio.Event()
     began_s = loop.time()
     loop.call_later(60.002, fired.set)
     with loop.moving():
@@ -51,9 +51,9 @@ async def test_what_was_due_later_is_due_sooner_after_a_move() -> None:
 
 
 @pytest.mark.parametrize("gap_s", [1, 0.001])
-async def test_io_goes_on_between_timers(gap_s: float) -> None:
+async def test_messages_are_delivered_between_two_timers(gap_s: float) -> None:
     """Messages that one timer causes are processed before the next timer fires."""
-    loop = movable()
+    loop = make_movable_loop()
     order: list[str] = []
 
     def hop(left: int) -> None:
@@ -70,8 +70,8 @@ async def test_io_goes_on_between_timers(gap_s: float) -> None:
     assert order == ["message", "timer"]
 
 
-async def test_standing_time_fires_only_what_is_due() -> None:
-    loop = movable()
+async def test_a_stopped_clock_fires_only_timers_that_are_already_due() -> None:
+    loop = make_movable_loop()
     fired: list[str] = []
     loop.stand_still()
     before_s = loop.time()
@@ -87,8 +87,8 @@ async def test_standing_time_fires_only_what_is_due() -> None:
     assert loop.time() > before_s
 
 
-async def test_the_clock_follows() -> None:
-    loop = movable()
+async def test_unix_time_follows_the_moved_loop() -> None:
+    loop = make_movable_loop()
     clock = MovableClock(loop)
     before_ns = clock.unix_ns()
     with loop.moving():
@@ -99,8 +99,8 @@ async def test_the_clock_follows() -> None:
     assert 0 <= clock.unix_ns() - before_ns < 60e9
 
 
-async def test_cancelled_timers_neither_fire_nor_stay() -> None:
-    loop = movable()
+async def test_cancelled_timers_do_not_fire_and_are_removed() -> None:
+    loop = make_movable_loop()
     fired: list[int] = []
     for number in range(10_000):
         loop.call_later(3600, fired.append, number).cancel()
@@ -112,16 +112,16 @@ async def test_cancelled_timers_neither_fire_nor_stay() -> None:
     assert not kept.cancelled()
 
 
-async def test_one_mover_at_a_time() -> None:
-    loop = movable()
+async def test_the_clock_cannot_be_moved_or_stopped_during_a_move() -> None:
+    loop = make_movable_loop()
     with loop.moving():
         for call in (loop.moving().__enter__, loop.stand_still, loop.go_on):
             with pytest.raises(RuntimeError, match="being moved already"):
                 call()
 
 
-async def test_long_timers_are_no_ticks() -> None:
-    loop = movable()
+async def test_next_long_timer_ignores_short_and_cancelled_timers() -> None:
+    loop = make_movable_loop()
     began_s = loop.time()
     loop.call_later(0.1, print)
     loop.call_later(50, print).cancel()
@@ -132,7 +132,7 @@ async def test_long_timers_are_no_ticks() -> None:
 
 @pytest.mark.parametrize(("is_frozen", "passed_s"), [(False, 5), (True, 1)])
 async def test_only_a_frozen_clock_falls_behind_in_a_slow_move(is_frozen: bool, passed_s: int) -> None:
-    loop = movable()
+    loop = make_movable_loop()
     loop.patched_ns = 100 * 10**9
     if is_frozen:
         loop.stand_still()

@@ -1,4 +1,4 @@
-"""Faults of nodes. One that could never occur is refused; otherwise, tests would pass without the fault."""
+"""Faults of nodes. A fault that could never occur is refused, or else tests would pass without it."""
 
 from __future__ import annotations
 
@@ -37,14 +37,16 @@ from pyredis_cluster.deployment.faults import NodeFaults
         (lambda faults: faults.drop_connections("clients"), "no wire 'clients'"),
     ],
 )
-async def test_impossible_ones(begin: Callable[[NodeFaults], int], reason: str) -> None:
+async def test_faults_with_invalid_arguments_are_refused(
+    begin: Callable[[NodeFaults], int], reason: str
+) -> None:
     async with Server() as server:
         with pytest.raises(ValueError, match=reason):
             begin(server.faults)
         assert not server.faults.active
 
 
-async def test_misspelt_arguments_are_told_with_those_that_there_are() -> None:
+async def test_the_error_for_a_misspelt_option_lists_the_valid_options() -> None:
     async with Server() as server:
         with pytest.raises(
             TypeError, match="no option command; choose from commands, key, slots, after, times, probability"
@@ -54,7 +56,7 @@ async def test_misspelt_arguments_are_told_with_those_that_there_are() -> None:
             server.faults.wire(latency=5)  # type: ignore[call-arg]
 
 
-async def test_one_name_may_be_a_word() -> None:
+async def test_commands_and_wires_accept_a_single_string() -> None:
     async with Server() as server, server.client(retry=None) as client:
         server.faults.error("BUSY later", commands="GET", key=b"key", times=1)
         server.faults.wire(wires="bus", latency_ms=1, peer="127.0.0.1:7000")
@@ -66,7 +68,7 @@ async def test_one_name_may_be_a_word() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [math.inf, 20], ids=["resumed", "for a time"])
-async def test_a_replaced_primary_loses_the_writes_that_waited_for_it(seconds: float) -> None:
+async def test_a_write_to_a_paused_primary_is_lost_after_a_failover(seconds: float) -> None:
     async with Cluster(node_timeout_ms=1000) as cluster:
         paused = cluster.node_for("key")
         reader, writer = await asyncio.open_connection(paused.host, paused.port)

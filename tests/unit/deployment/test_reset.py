@@ -39,8 +39,8 @@ COUNTERS = (b"keyspace_hits", b"keyspace_misses", b"evicted_keys", b"total_error
 SHOWN_COMMANDS = (b"cmdstat_set:", b"cmdstat_get:", b"cmdstat_incr:", b"cmdstat_hset:", b"cmdstat_config|set")
 
 
-def picture(node):
-    """What a test can see of a server."""
+def observe_server(node):
+    """Return the state of a server that a test can see."""
     lines = [line for line in node.run("INFO", "all").split() if line.startswith(COUNTERS + SHOWN_COMMANDS)]
     seen = [lines, node.faults.active, *(node.run(*question) for question in QUESTIONS)]
     if hasattr(node, "slots"):
@@ -53,7 +53,7 @@ def picture(node):
 def test_a_reset_undoes_any_commands(kind):
     with kind(config={"enable-debug-command": "yes", "slowlog-log-slower-than": -1}) as servers:
         nodes = getattr(servers, "nodes", [servers])
-        at_first = [picture(node) for node in nodes]
+        at_first = [observe_server(node) for node in nodes]
 
         @settings(max_examples=25, deadline=None, derandomize=True, database=None)
         @given(st.lists(st.sampled_from(CHANGES), max_size=15))
@@ -63,7 +63,7 @@ def test_a_reset_undoes_any_commands(kind):
                     with contextlib.suppress(hiredis.ReplyError):
                         node.run(*request)
             servers.reset()
-            assert [picture(node) for node in nodes] == at_first
+            assert [observe_server(node) for node in nodes] == at_first
 
         check()
 
@@ -92,7 +92,7 @@ async def test_a_reset_ends_a_client_pause(role):
 
 
 @pytest.mark.parametrize("change", ["PING", "SAVE"])
-async def test_a_reset_repeats_the_random_choices_of_a_seed(change):
+async def test_a_seeded_server_repeats_its_random_choices_after_a_reset(change):
     async with Server(seed=1) as server:
         picks = []
         for _ in range(2):
@@ -133,7 +133,7 @@ def test_a_reset_empties_a_writable_replica():
 
 
 @pytest.mark.slow
-def test_a_single_server_loads_no_code_of_other_shapes():
+def test_a_single_server_imports_no_cluster_or_sentinel_modules():
     script = "import sys, pyredis_cluster\nwith pyredis_cluster.Server(): print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
     spared = r"pyredis_cluster(?!\.config).*\.(cluster|sentinel|maintenance|program_loop|rdb\.reader)\b"

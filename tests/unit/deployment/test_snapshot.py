@@ -15,7 +15,7 @@ def digest(node: Node) -> bytes:
 
 
 @virtual_time
-async def test_all_types_and_databases_of_a_server() -> None:
+async def test_a_server_snapshot_restores_values_and_ttls_repeatedly() -> None:
     async with Server(config={"enable-debug-command": "yes", "appendonly": True}) as server:
         server.run("SET", "string", "value", "EX", 100)
         server.run("RPUSH", "list", *range(300))
@@ -42,7 +42,7 @@ async def test_all_types_and_databases_of_a_server() -> None:
 
 
 @virtual_time
-async def test_data_and_topology_of_a_cluster() -> None:
+async def test_a_cluster_snapshot_restores_data_roles_and_slots() -> None:
     async with Cluster(primaries=2, node_timeout_ms=1000) as cluster, cluster.client() as client:
         await client.mset_nonatomic({f"key:{number}": number for number in range(50)})
         first = cluster.snapshot()
@@ -82,7 +82,7 @@ async def test_data_and_topology_of_a_cluster() -> None:
 
 @virtual_time
 @pytest.mark.slow
-async def test_snapshot_of_another_cluster() -> None:
+async def test_a_snapshot_fits_another_cluster_only_if_it_has_as_many_nodes() -> None:
     async with Cluster(primaries=2, replicas_per_primary=0) as one, Cluster(primaries=2) as larger:
         await one.move_slots([0], one.nodes[1])
         one.nodes[1].run("SET", "k596", "value")
@@ -97,7 +97,7 @@ async def test_snapshot_of_another_cluster() -> None:
 
 
 @virtual_time
-async def test_what_has_no_snapshot() -> None:
+async def test_restoring_a_replica_and_snapshotting_a_broken_cluster_are_refused() -> None:
     async with Cluster(primaries=1, node_timeout_ms=1000) as cluster:
         primary, replica = cluster.nodes
         snapshot = primary.snapshot()
@@ -109,7 +109,7 @@ async def test_what_has_no_snapshot() -> None:
 
 
 @virtual_time
-async def test_sentinel_group() -> None:
+async def test_a_sentinel_group_snapshot_is_restored_on_all_servers_after_a_failover() -> None:
     async with SentinelGroup(sentinels=1, quorum=1) as group, group.client() as client:
         await client.set("key", "value")
         snapshot = group.snapshot()
@@ -119,7 +119,7 @@ async def test_sentinel_group() -> None:
         assert [server.run("GET", "key") for server in group.servers] == [b"value"] * 3
 
 
-def test_without_a_loop() -> None:
+def test_a_cluster_snapshot_is_restored_through_the_blocking_api() -> None:
     with Cluster(primaries=1, replicas_per_primary=0) as cluster, cluster.client() as client:
         client.set("key", "value")
         snapshot = cluster.snapshot()
@@ -133,7 +133,7 @@ products = pytest.mark.parametrize("product", [{"redis_version": "8.6"}, {"valke
 
 @products
 @virtual_time
-async def test_hash_fields_keep_their_time_to_live(product):
+async def test_restored_hash_fields_keep_their_ttl(product):
     async with Server(config={"enable-debug-command": "yes"}, **product) as server:
         server.run("DEBUG", "SET-ACTIVE-EXPIRE", 0)
         server.run("HSETEX", "hash", "EX", 100, "FIELDS", 1, "field", "value")
