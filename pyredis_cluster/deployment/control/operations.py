@@ -38,9 +38,9 @@ class Operations:
         """Carry out an operation. Raises CommandError; any other exception is a bug."""
         try:
             work = getattr(self, f"_{operation}")(*arguments)
-            return await (
-                self._deployment.run_unless_reset(work) if operation in _CANCELLED_BY_RESET else work
-            )
+            if operation in _CANCELLED_BY_RESET:
+                return await self._deployment.run_unless_reset(work)
+            return await work
         except StartError as error:
             raise CommandError(
                 f"ERR a node cannot be started: {' '.join(str(error).split()) or 'see its log'}"
@@ -54,9 +54,7 @@ class Operations:
     def _find_node(self, port: int, *, is_up: bool | None = True) -> Member:
         """Return the node on a port.
 
-        Raises MissingError if there is none, or if it is not in the state `is_up`.
-
-        With `is_up=None`, the node may be up or down.
+        Raises MissingError if there is none, or if it is not in the state `is_up`. None accepts both.
         """
         for node in self._deployment.nodes:
             if node.port == port:
@@ -161,9 +159,8 @@ class Operations:
         if not isinstance(cluster, Clustered):
             raise MissingError("there is no other primary")
         primaries = await cluster.primaries()
-        owners = [
-            await find_slot_owner(slot, primaries) for slot in slots
-        ]  # Check all before any of them moves.
+        # Check all slots before any of them moves.
+        owners = [await find_slot_owner(slot, primaries) for slot in slots]
         target: Member | None = next((each for each in primaries if each.port == port), None)
         if port and target is None:
             raise MissingError(f"no primary runs on port {port}")

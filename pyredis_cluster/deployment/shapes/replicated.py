@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
 from pyredis_cluster.deployment.node import LocalNode, is_replica
@@ -42,7 +41,7 @@ class Replicated(Deployment[MemberT]):
         servers = self.servers
         self._provider = Provider(self.endpoint) if self.endpoint and not self.sentinels else None
         are_replicas = await self._call_each(servers, _prepare)
-        replicas = list(itertools.compress(servers, are_replicas))
+        replicas = [node for node, is_a_replica in zip(servers, are_replicas, strict=True) if is_a_replica]
         primaries = [node for node in servers if node not in replicas]
         await self._call_each(primaries, LocalNode.start)
         await self._call_each(replicas, LocalNode.start)

@@ -167,9 +167,8 @@ class Deployment(Generic[MemberT]):
         """Wait until all replicas have applied the writes of their primaries."""
 
         async def holds() -> bool:
-            return are_caught_up(
-                [each for node in self.nodes if (each := await node.query(read_replication_progress))]
-            )
+            answers = [await node.query(read_replication_progress) for node in self.nodes]
+            return are_caught_up([progress for progress in answers if progress is not None])
 
         if len(self.nodes) > 1:
             await until(holds, STEP_LIMIT_S, "the replicas have caught up")
